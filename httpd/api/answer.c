@@ -147,6 +147,8 @@ void answer_status(struct request *request, unsigned status, const struct leader
         answer_not_leader(request, hint);
         return;
     }
+    if (status == PROTO_STATUS_NO_TOKEN && access_is_outdated(request->front))
+        status = PROTO_STATUS_UNAVAILABLE;
     if (access_is_refusal(status))
         set_refusal(request, status, &problem);
     else if (write_is_too_new(request, status))

@@ -224,10 +224,7 @@ static void on_wait_reply(void *context, unsigned status, struct wire_reader *bo
     struct message_list leases;
     struct lock_lease lease;
     waits->wait_calls--;
-    /* A call that storaged has refused is not repeated at once. */
-    bool is_refused =
-        status == PROTO_STATUS_UNAVAILABLE && upstream_is_up(waits->front, UPSTREAM_STORAGED);
-    waits->needs_wait_call = waits->needs_wait_call || (!waits->wait_calls && !is_refused);
+    waits->needs_wait_call = waits->needs_wait_call || !waits->wait_calls;
     if (status)
         return;
     if (lock_wait_decode(body, &leases)) {
@@ -256,7 +253,9 @@ static bool encode_wait(struct lock_waits *waits)
 
 void lock_waits_at_turn_end(struct lock_waits *waits)
 {
-    if (!waits->needs_wait_call || !rpc_is_possible(waits->front, PROTO_LOCK_WAIT) ||
+    /* The only call may wait in rpc.c, which has the timer for the pause after a refusal. */
+    if (!waits->needs_wait_call || !upstream_is_up(waits->front, UPSTREAM_STORAGED) ||
+        (waits->wait_calls && !rpc_is_possible(waits->front, PROTO_LOCK_WAIT)) ||
         !encode_wait(waits))
         return;
     rpc_call(waits->front, &(struct rpc_options){.type = PROTO_LOCK_WAIT,

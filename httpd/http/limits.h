@@ -316,6 +316,7 @@
 /* The same at a given revision: until storaged has applied it and searched the history. */
 #define HTTPD_PAST_READ_MS_MAX 8000u
 #define HTTPD_PAGE_MS 60000u           /* requests are forwarded after a write of a web page */
+#define HTTPD_POLL_PAUSE_MS 500u       /* a refused long poll is repeated, but not in a busy loop */
 #define HTTPD_AVAILABILITY_MS 60000u   /* the call that waits for raftd's news is renewed */
 #define HTTPD_NODE_STATUS_MS_MAX 1000u /* then the answer shows only what is known */
 /* Calls have a later deadline than their requests, so the timeout of the request decides. */

@@ -15,7 +15,8 @@
  *
  * TOKENS: httpd asks its storaged for all tokens. storaged answers when its version is not that of
  * httpd, which is in the call; 0: none. If tokens change again before the next call has arrived, storaged
- * sends them in TOKENS_CHANGED. So httpd never has data that is newer than its tokens. */
+ * sends them in TOKENS_CHANGED. So httpd never has data that is newer than its tokens. If storaged cannot
+ * read the tokens or users, it refuses the call, sends the version 0, and the list after its repair. */
 #pragma once
 
 #include "common/buffer.h"

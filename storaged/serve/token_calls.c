@@ -63,6 +63,20 @@ static void call_end(struct token_call *call)
     free(call);
 }
 
+/* The cast also reaches a front end that has no call here. The placeholder keeps one that takes it for
+ * a list from opening up. */
+static void report_unreadable(struct bus_route route)
+{
+    struct buffer message = {0};
+    if (route.correlation)
+        bus_refuse(&route, PROTO_STATUS_DAMAGED, "the tokens or users cannot be read");
+    route.correlation = 0;
+    tokens_ok_begin(&message, &(struct tokens_head){.version = 0});
+    add_placeholder(&message);
+    bus_reply(&route, PROTO_TOKENS_CHANGED, &message);
+    buffer_free(&message);
+}
+
 /* Tells the front ends that do not know the current version, or all of them. */
 static void answer(struct token_calls *calls, bool is_for_all)
 {
@@ -77,11 +91,10 @@ static void answer(struct token_calls *calls, bool is_for_all)
             code = fill_reply(calls);
         struct buffer copied = {.bytes = calls->reply.bytes, .length = calls->reply.length};
         bool is_asked = each->route.correlation != 0;
-        if (!code)
+        if (!code && !user_feed_add(calls->users, &each->route))
             bus_reply(&each->route, is_asked ? PROTO_TOKENS_OK : PROTO_TOKENS_CHANGED, &copied);
-        else if (
-            is_asked) /* the front end asks again, and refuses requests until it knows the tokens */
-            bus_refuse(&each->route, PROTO_STATUS_DAMAGED, "the tokens cannot be read");
+        else
+            report_unreadable(each->route);
         each->route.correlation = 0;
         call->known_version = version_of(calls);
     }
@@ -107,10 +120,6 @@ int token_calls_on_request(struct token_calls *calls, struct bus_request *reques
     int code = tokens_decode(&request->body, &known_version);
     if (code)
         return code;
-    if (user_feed_add(calls->users, &request->route)) {
-        bus_refuse(&request->route, PROTO_STATUS_DAMAGED, "the users cannot be read");
-        return 0;
-    }
     struct token_call *call = waiting_of(&calls->list, request->route.link);
     if (!call) {
         call = memory_new_zeroed(1, sizeof(*call));

@@ -61,9 +61,10 @@ static int send_all(struct user_feed *feed, const struct waiting *only)
         code = users_walk(view, kinds[i], add_record, feed);
     }
     view_close(view);
-    if (code) /* nobody may keep rights that have perhaps been revoked */
-        users_begin(&feed->message, &(struct users_head){.is_complete = true});
-    send_message(feed, only);
+    if (code)
+        buffer_free(&feed->message);
+    else
+        send_message(feed, only);
     return code;
 }
 
@@ -89,10 +90,19 @@ void user_feed_on_gone(struct user_feed *feed, uint64_t link)
     free(client);
 }
 
+static void forget_clients(struct user_feed *feed)
+{
+    for (struct waiting *each = LIST_FIRST(&feed->clients), *next; each; each = next) {
+        next = LIST_NEXT(each, others);
+        free(each);
+    }
+    LIST_INIT(&feed->clients);
+}
+
 void user_feed_on_installed(struct user_feed *feed)
 {
     users_on_record(feed->store, on_record, feed);
-    (void)send_all(feed, NULL); /* the store has noted the damage */
+    forget_clients(feed);
 }
 
 struct user_feed *user_feed_new(struct store *store)
@@ -106,10 +116,7 @@ struct user_feed *user_feed_new(struct store *store)
 void user_feed_free(struct user_feed *feed)
 {
     users_on_record(feed->store, NULL, NULL);
-    for (struct waiting *each = LIST_FIRST(&feed->clients), *next; each; each = next) {
-        next = LIST_NEXT(each, others);
-        free(each);
-    }
+    forget_clients(feed);
     buffer_free(&feed->message);
     free(feed);
 }

@@ -12,5 +12,5 @@ void user_feed_free(struct user_feed *feed);
 /* From now on, this client gets the records, unless it does already. -EBADMSG: they cannot be read. */
 int user_feed_add(struct user_feed *feed, const struct bus_route *route);
 void user_feed_on_gone(struct user_feed *feed, uint64_t link);
-/* The store was replaced by that of another node. */
+/* The store was replaced by that of another node. All clients must be added again. */
 void user_feed_on_installed(struct user_feed *feed);

@@ -174,7 +174,7 @@ test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', ti
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 repair = find_program('damage/repair.py')
 foreach name, cases : {'repair_store': ['Store'], 'repair_stores': ['SeveralStores'], 'repair_log': ['Log'],
-  'repair_others': ['Alone', 'ContinuousBackup']}
+  'repair_credentials': ['Credentials'], 'repair_others': ['Alone', 'ContinuousBackup']}
   test(name, repair, suite: 'integration', timeout: 600, depends: binaries, args: [meson.project_build_root(), cases])
 endforeach
 random_damage = find_program('damage/random_damage.py')

@@ -1,7 +1,6 @@
 #include "httpd/backend/auth/access.h"
 
 #include "common/buffer.h"
-#include "common/logger.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/status/availability_watch.h"
@@ -30,6 +29,7 @@ struct access {
     struct rpc *rpc;     /* waits in storaged until tokens change */
     uint64_t version;    /* 0: storaged has not sent the tokens yet */
     bool is_new;         /* storaged was connected, and must send them in any case */
+    bool is_outdated;    /* access_is_outdated */
     uint64_t generation; /* increases with each list, and so invalidates request.credentials */
     struct buffer bytes; /* of the last reply, which contains the prefixes of the tokens */
     struct access_token *tokens;
@@ -66,6 +66,17 @@ static void add_token(struct access *access, const struct tokens_record *record)
     added->rights = rights_of_token(&added->token);
 }
 
+static void set_outdated(struct access *access)
+{
+    access->is_outdated = true;
+    access->front->on_tokens(access->front);
+}
+
+bool access_is_outdated(const struct front *front)
+{
+    return front->access->is_outdated;
+}
+
 void access_on_tokens(struct access *access, const struct wire_reader *body)
 {
     struct message_list list;
@@ -74,8 +85,11 @@ void access_on_tokens(struct access *access, const struct wire_reader *body)
     struct tokens_record record;
     buffer_append(&bytes, body->at, body->left);
     struct wire_reader reader = wire_reader_of(bytes.bytes, bytes.length);
-    if (tokens_ok_decode(&reader, &head, &list)) {
-        logger_error("message_damaged", "type=TOKENS_OK");
+    int code = tokens_ok_decode(&reader, &head, &list);
+    if (code)
+        upstream_on_damaged(access->front, UPSTREAM_STORAGED, PROTO_TOKENS_OK);
+    if (code || !head.version) {
+        set_outdated(access);
         buffer_free(&bytes);
         return;
     }
@@ -93,7 +107,7 @@ void access_on_tokens(struct access *access, const struct wire_reader *body)
     qsort(access->tokens, access->count, sizeof(*access->tokens), compare_ids);
     access->version = head.version;
     __atomic_store_n(&share_own()->tokens_version, head.version, __ATOMIC_RELEASE);
-    access->is_new = false;
+    access->is_new = access->is_outdated = false;
     access->generation++;
     access->front->on_tokens(access->front);
 }
@@ -101,15 +115,19 @@ void access_on_tokens(struct access *access, const struct wire_reader *body)
 /* If the connection was lost, access_on_up asks again. */
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
+    struct access *access = context;
+    if (!upstream_is_connected(access->front, UPSTREAM_STORAGED))
+        return;
     if (body)
-        access_on_tokens(context, body);
-    if (status != PROTO_STATUS_UNAVAILABLE)
-        ask(context);
+        access_on_tokens(access, body);
+    else if (status == PROTO_STATUS_UNAVAILABLE)
+        set_outdated(access);
+    ask(access);
 }
 
 static void ask(struct access *access)
 {
-    uint64_t known = access->is_new ? 0 : access->version;
+    uint64_t known = access->is_new || access->is_outdated ? 0 : access->version;
     rpc_call(access->front, &(struct rpc_options){.type = PROTO_TOKENS,
                                                   .body = tokens_message(known),
                                                   .on_end = on_reply,
@@ -128,6 +146,7 @@ int access_on_users(struct access *access, struct wire_reader *body)
 {
     int code = accounts_update(&access->accounts, body, access->front->keeps_accounts);
     access->has_accounts = true;
+    access->is_outdated |= code != 0;
     access->has_placeholder |= access->accounts.state.is_enabled;
     access->generation++;
     access->front->on_tokens(access->front);
@@ -177,11 +196,19 @@ static const struct access_token *token_of(const struct request *request)
     return NULL;
 }
 
-/* NULL: they were revoked. */
+const struct token *access_token_of(const struct request *request)
+{
+    const struct access_token *found = request->token ? token_of(request) : NULL;
+    return found ? &found->token : NULL;
+}
+
+/* NULL: they were revoked, or may have been. */
 static const struct rights *rights_of(const struct request *request)
 {
     static const struct rights all = {.is_root = true};
     struct accounts *accounts = &request->front->access->accounts;
+    if (access_is_outdated(request->front) && request->token != TOKEN_ADMIN)
+        return NULL;
     if (!request->token || request->token == TOKEN_ADMIN)
         return &all;
     if (request->token == USER_CERTIFIED)
@@ -201,7 +228,7 @@ const struct rights *access_rights(const struct request *request)
 
 bool access_is_still_valid(const struct request *request)
 {
-    return request->token ? rights_of(request) != NULL : !access_is_closed(request->front);
+    return rights_of(request) && (request->token || !access_is_closed(request->front));
 }
 
 const char *access_client_name(const struct request *request)
@@ -592,13 +619,16 @@ static int identify_bearer(struct request *request, struct problem *problem)
                                             : access_check_anonymous(request, false, problem);
 }
 
-/* Whether storaged has sent the tokens. */
+/* Whether storaged has sent the tokens. Outdated ones still admit clients to the status, without any
+ * rights, so that monitoring sees the damage. */
 static int check_tokens_are_known(const struct request *request, struct problem *problem)
 {
-    if (request->front->access->version)
+    const struct access *access = request->front->access;
+    if (access->version && (!access->is_outdated || request->route->access == ACCESS_TOKEN))
         return 0;
-    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
-                       "storaged is not available, so this node does not know who may use it");
+    return problem_set(
+        problem, HTTP_SERVICE_UNAVAILABLE, "storaged %s, so this node does not know who may use it",
+        access->is_outdated ? "cannot read the tokens or users" : "is not available");
 }
 
 int access_check_login(const struct request *request, struct problem *problem)
@@ -619,7 +649,7 @@ int access_authorize(struct request *request, struct problem *problem)
         return 0;
     if (request->route->access == ACCESS_EVERYONE)
         return access_check_anonymous(request, false, problem);
-    if (is_cached(request)) {
+    if (is_cached(request) && !access_is_outdated(request->front)) {
         request->token = request->credentials->token;
         return check_route(request, problem);
     }

@@ -30,16 +30,6 @@ static int refuse_keys(const struct request *request, uint8_t right, const char 
     return access_deny(request, problem);
 }
 
-const struct token *access_token_of(const struct request *request)
-{
-    const struct token *token = NULL;
-    if (request->token && request->token != TOKEN_ADMIN && !user_is_number(request->token))
-        for (unsigned i = 0; (token = access_token_at(request->front, i)); i++)
-            if (!strcmp(token->id, access_client_name(request)))
-                break;
-    return token;
-}
-
 int access_check_key(struct request *request, uint8_t right, const uint8_t *key, size_t key_bytes,
                      struct problem *problem)
 {

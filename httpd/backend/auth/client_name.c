@@ -35,5 +35,5 @@ void client_name_update(const struct request *request)
         set_name(request, "user:", accounts_name(access_accounts(request->front), token));
     else
         set_name(request, "token:",
-                 bytes_of_text(access_is_still_valid(request) ? access_client_name(request) : ""));
+                 bytes_of_text(access_token_of(request) ? access_client_name(request) : ""));
 }

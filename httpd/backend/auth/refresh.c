@@ -1,5 +1,6 @@
 #include "httpd/backend/auth/refresh.h"
 
+#include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/reads.h"
@@ -29,8 +30,8 @@ static void on_read(void *context, unsigned status, struct wire_reader *body)
     struct refresh *refresh = context;
     struct read_ok_head head;
     struct message_list list;
-    bool is_current =
-        !status && !read_ok_decode(body, &head, &list) && head.applied_index >= refresh->index;
+    bool is_current = !status && !read_ok_decode(body, &head, &list) &&
+                      head.applied_index >= refresh->index && !access_is_outdated(refresh->front);
     end_round(refresh, is_current ? KNOWLEDGE_CURRENT : KNOWLEDGE_UNOBTAINABLE);
 }
 

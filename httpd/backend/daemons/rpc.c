@@ -38,7 +38,7 @@ static const struct rpc_row rows[] = {
     {RAFTD(TRANSFER, MEMBERS_OK),                       HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(MEMBER_EDIT, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
     {RAFTD(RESET_CLOCK, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
-    {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS},
+    {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
@@ -58,11 +58,11 @@ static const struct rpc_row rows[] = {
     {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_LIST_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LIST},
     {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   1,                          GIVEN,                    READS, .class = RPC_LEASE},
     {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   2,                          GIVEN,                    READS, .class = RPC_PIN},
-    {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
-    {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       HTTPD_WATCH_CALL_MS_MAX,  READS, .class = RPC_LINEAGE},
-    {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS, .class = RPC_FOLLOW},
-    {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS},
-    {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS},
+    {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS, .is_poll = true},
+    {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       HTTPD_WATCH_CALL_MS_MAX,  READS, .class = RPC_LINEAGE, .is_poll = true},
+    {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS, .class = RPC_FOLLOW, .is_poll = true},
+    {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
+    {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
     {STORAGED(BACKUP, BACKUP_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
     {STORAGED(BACKUP_CLOSE, BACKUP_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
     {STORAGED(EXPORT, EXPORT_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
@@ -243,6 +243,8 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     queue_of(front, row)->in_flight--;
     if (needs_pulse(row))
         front->pulse.calls_in_flight--;
+    if (bus_end == BUS_REPLIED && type != row->reply && row->is_poll)
+        queue_of(front, row)->pause_end_ms = loop_now_ms(front->loop) + HTTPD_POLL_PAUSE_MS;
     if (bus_end == BUS_REPLIED && type == PROTO_REFUSED) {
         uint16_t status = wire_get_u16(body);
         logger_warning("call_refused", "message=%s peer=%s status=%s",

@@ -4,7 +4,10 @@
  *
  * The table in rpc.c says for each message how many calls may be in flight (further ones wait), how
  * long the reply may take, and whether it changes something. Each call ends exactly once, so the caller
- * needs no code for a lost connection or a full queue. */
+ * needs no code for a lost connection or a full queue.
+ *
+ * The caller of a long poll calls again however it has ended, as long as the daemon is connected. After a
+ * refusal, that call waits here for HTTPD_POLL_PAUSE_MS. */
 #pragma once
 
 #include "common/buffer.h"
@@ -74,6 +77,7 @@ struct rpc_row {
     unsigned calls_max; /* in flight */
     unsigned ms_max;    /* until the reply; 0: rpc_options has the time */
     bool changes;       /* without a reply, it is unknown what was done */
+    bool is_poll;       /* a long poll */
     unsigned pace_ms;   /* while writes wait for their results, only one is sent in this time */
     unsigned busy_ms;   /* if the reply begins with BUSY, the call is sent again after this time */
     uint16_t counts_as; /* a call whose queue and limit it shares; 0: it has its own */

@@ -42,6 +42,14 @@ void upstream_flush(struct front *front, enum upstream_peer peer)
     bus_client_flush(front->upstreams[peer].client);
 }
 
+/* An unknown message may be one of the next release. */
+void upstream_on_damaged(struct front *front, enum upstream_peer peer, uint16_t type)
+{
+    logger_error("message_damaged", "type=%u from=%s", type, upstream_name(peer));
+    if (proto_entry_of(type) && upstream_is_connected(front, peer))
+        bus_client_reset(front->upstreams[peer].client);
+}
+
 static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epoch)
 {
     struct upstream *upstream = context;
@@ -106,7 +114,7 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
         return;
     if (upstream->peer != UPSTREAM_STORAGED || type != PROTO_CALL_RESULT ||
         call_result_decode(body, &call)) {
-        logger_error("message_damaged", "type=%u from=%s", type, upstream_name(upstream->peer));
+        upstream_on_damaged(upstream->front, upstream->peer, type);
         return;
     }
     struct wire_reader result = wire_reader_of(call.result, call.result_bytes);

@@ -22,3 +22,6 @@ const char *upstream_name(enum upstream_peer peer);
 
 /* Sends the messages now and not at the end of the turn. */
 void upstream_flush(struct front *front, enum upstream_peer peer);
+/* A message with news cannot be decoded, and the daemon will not repeat it. So this connects again,
+ * which renews all subscriptions. */
+void upstream_on_damaged(struct front *front, enum upstream_peer peer, uint16_t type);

@@ -1,6 +1,5 @@
 #include "httpd/backend/status/availability_watch.h"
 
-#include "common/logger.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
@@ -24,11 +23,12 @@ static void tell(struct front *front, uint64_t version, rpc_fn *on_end, struct r
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
     struct front *front = context;
+    (void)status;
     if (body && availability_ok_decode(body, &front->availability))
-        logger_error("message_damaged", "type=AVAILABILITY_OK");
+        upstream_on_damaged(front, UPSTREAM_RAFTD, PROTO_AVAILABILITY_OK);
     if (body && front->check_streams)
         front->check_streams(front);
-    if (status != PROTO_STATUS_UNAVAILABLE)
+    if (upstream_is_connected(front, UPSTREAM_RAFTD))
         tell(front, front->availability.version, on_reply, &front->availability_rpc);
 }
 

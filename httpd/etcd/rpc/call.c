@@ -39,6 +39,8 @@ bool call_has_access(const struct request *request)
  * other rights now; its next attempt gets the verdict. */
 const struct etcd_error *call_lost_access(const struct request *request)
 {
+    if (access_is_outdated(request->front))
+        return &etcd_undecided;
     if (*access_credentials(request)) /* a node that is still open has not checked them */
         return request->token ? &etcd_no_token : &etcd_undecided;
     return request->credentials->certificate[0] ? &etcd_undecided : &etcd_no_token;

@@ -157,6 +157,52 @@ class Store(Three):
         self.wait_until_repaired(node, ATTEMPTS_MAX + 1)
 
 
+class Credentials(unittest.TestCase):
+    """storaged starts with a damaged page of users, while the front ends keep running."""
+
+    def prepare(self, node):
+        """Returns a token. The users fill several pages."""
+        node.put("key", "value")
+        for i in range(120):
+            node.v3("auth/user/add", name=f"user{i:03}".ljust(70, "x"), options={"no_password": True})
+        return node.shell("token", "create", "old", "--read", "key")
+
+    def reads(self, node, token):
+        return (request(node.http, "GET /kv/key?stale=true", token)[0],
+                request(node.etcd, "POST /v3/kv/range", token, '{"key":"a2V5","serializable":true}')[0])
+
+    def damage(self, node, token):
+        def launch(verb):
+            subprocess.run([f"{BUILD}/conure-launch", verb, "storaged", f"--data-dir={node.data}"], check=True)
+        node.wait_until("the token works", lambda: self.reads(node, token) == (200, 200))
+        launch("stop")
+        self.assertTrue(files.flip_text(files.store_of(node), b"user060"))
+        launch("start")
+
+    def test_changes_arrive_after_the_repair(self):
+        cluster = self.enterContext(Cluster(BUILD))
+        first = cluster.leader()
+        leader, node = cluster.nodes[first], cluster.nodes[first - 1]
+        old = self.prepare(leader)
+        self.damage(node, old)
+        node.wait_until("repaired", lambda: "event=repaired" in node.output() and node.is_ready())
+        leader.shell("token", "delete", "old")
+        new = leader.shell("token", "create", "new", "--all")
+        node.wait_until("the new token works", lambda: self.reads(node, new) == (200, 200))
+        self.assertEqual(self.reads(node, old), (401, 401))
+        self.assertEqual(len(node.v3("auth/user/list", {"Authorization": new})["users"]), 120)
+
+    def test_only_the_status_and_the_admin_socket_work_without_a_repair(self):
+        node = self.enterContext(Node(BUILD))
+        token = self.prepare(node)
+        self.damage(node, token)
+        node.wait_until("the refusal", lambda: b"cannot read the tokens" in request(node.http, "GET /kv/key", token)[1])
+        node.wait_until("the admin reads", lambda: node.admin_get("/kv/key?stale=true") == "value")
+        self.assertEqual(self.reads(node, token), (503, 503))
+        self.assertEqual(request(node.http, "GET /metrics", token)[0], 200)
+        self.assertNotEqual(request(node.http, "GET /metrics")[0], 200)
+
+
 class SeveralStores(Three):
     def test_all_nodes(self):
         """None has a good copy, so none gives up its file, and the other keys stay readable."""

@@ -336,7 +336,9 @@ static void storaged_request(void *context, struct bus_request *request)
         ck_assert_int_eq(tokens_decode(&request->body, &known_version), 0);
         fixture->tokens_route = request->route;
         fixture->is_asked_for_tokens = true;
-        if (known_version != wire_load_u64(fixture->tokens.bytes))
+        if (fixture->refuses_tokens)
+            bus_refuse(&request->route, PROTO_STATUS_DAMAGED, "no");
+        else if (known_version != wire_load_u64(fixture->tokens.bytes))
             answer_tokens(fixture);
         return;
     }

@@ -66,6 +66,7 @@ struct fixture {
     struct buffer tokens; /* a TOKENS_OK; empty: there are none */
     struct bus_route tokens_route;
     bool is_asked_for_tokens;
+    bool refuses_tokens;
 
     /* Both daemons answer the rounds of backend/auth/refresh.h, which are not counted as `calls`. */
     unsigned refreshes;

@@ -38,6 +38,7 @@ foreach path : [
   'test_members',
   'test_nodes',
   'test_once',
+  'test_polls',
   'test_reads',
   'http/test_request',
   'test_scans',

@@ -231,6 +231,19 @@ static void expect_end(enum lease_action action)
     ck_assert_int_eq(fixture.last_lease.action, action);
 }
 
+START_TEST(test_locks_wait_again_after_a_refusal)
+{
+    int fd = begin_waiting("ttl=1h&wait=1h");
+    bus_refuse(&wait_route, PROTO_STATUS_DAMAGED, "no");
+    while (wait_calls < 2)
+        fixture_turn(&fixture, 1);
+    fixture.lease.fence = 9;
+    answer_wait();
+    expect_answer(fd, "HTTP/1.1 200", "\"fence\":9");
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_locks_are_given_by_the_leader)
 {
     int fd = begin_waiting("ttl=600s&wait=30s");
@@ -381,7 +394,7 @@ END_TEST
 UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_is_wrong,
           test_locks_name_their_client, test_locks_with_a_key_are_the_same_without_the_text,
           test_locks_are_shown, test_locks_are_given_by_the_leader,
-          test_locks_renew_the_lease_of_a_waiting_client,
+          test_locks_wait_again_after_a_refusal, test_locks_renew_the_lease_of_a_waiting_client,
           test_locks_tell_clients_whose_lease_has_expired,
           test_locks_end_with_the_time_of_the_client,
           test_locks_are_not_given_to_disconnected_clients, test_locks_notice_disconnected_clients,
