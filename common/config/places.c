@@ -25,6 +25,14 @@ static bool is_directory_of(const char *file, const char *directory)
     return find_directory(file, own) && !strcmp(own, directory);
 }
 
+bool places_is_of_service(const char *file)
+{
+    char directory[PATH_MAX];
+    return find_directory(file, directory) &&
+           (is_directory_of("/etc/conuredb/conuredb.yaml", directory) ||
+            is_directory_of(config_installed_path, directory));
+}
+
 int places_expand(const char *text, const char *file, struct buffer *into, struct error *error)
 {
     char directory[PATH_MAX];
@@ -32,8 +40,7 @@ int places_expand(const char *text, const char *file, struct buffer *into, struc
     if (is_state || !strncmp(text, CONFIG_MARK, strlen(CONFIG_MARK))) {
         if (!find_directory(file, directory))
             return error_set_errno(error, -errno, "cannot find the directory of the file");
-        if (is_state && (is_directory_of("/etc/conuredb/conuredb.yaml", directory) ||
-                         is_directory_of(config_installed_path, directory)))
+        if (is_state && places_is_of_service(file))
             buffer_printf(into, "/var/lib/conuredb");
         else
             buffer_printf(into, "%s%s", directory, is_state ? "/data" : "");

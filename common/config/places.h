@@ -9,5 +9,9 @@
 #include "common/buffer.h"
 #include "common/error.h"
 
+#include <stdbool.h>
+
+/* Whether this YAML file is in the directory of the service. */
+bool places_is_of_service(const char *file);
 /* Appends `text` with its mark replaced, and a NUL. `file` is the path of the YAML file. */
 int places_expand(const char *text, const char *file, struct buffer *into, struct error *error);

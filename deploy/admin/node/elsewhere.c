@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "common/file.h"
 #include "common/wire.h"
+#include "deploy/admin/node/invocation.h"
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
@@ -65,6 +66,7 @@ static bool is_of_node(const char *directory, const char *node_id, bool if_unrea
     return is_read && wire_load_u32(text) == length && !memcmp(text + 4, node_id, length);
 }
 
+/* ./data and node1 are the defaults, so outside of the service's directory an equal id proves little. */
 static int check_place(const struct config *config, const char *place, bool if_unreadable,
                        struct error *error)
 {
@@ -72,7 +74,8 @@ static int check_place(const struct config *config, const char *place, bool if_u
     int code = places_expand(place, config->file, &path, error);
     const char *directory = (const char *)path.bytes;
     if (!code && strcmp(directory, config->data_dir) != 0 &&
-        is_of_node(directory, config->node_id, if_unreadable))
+        is_of_node(directory, config->node_id, if_unreadable) &&
+        (places_is_of_service(config->file) || !invocation_is_unrelated(directory, config->file)))
         code =
             error_set(error, -EPROTO,
                       "data_dir %.150s is empty, but %.150s has data of this node. Stop any node "
@@ -103,7 +106,7 @@ int elsewhere_check(const struct config *config, struct error *error)
         staging_has_data_in(config->data_dir))
         return code;
     /* The user of the service may be unable to read what root has copied there. */
-    code = check_place(config, "{config_dir}/data", true, error);
+    code = check_place(config, "{config_dir}/data", places_is_of_service(config->file), error);
     return code ? code : check_place(config, "{state_dir}", false, error);
 }
 

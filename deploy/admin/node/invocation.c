@@ -54,6 +54,7 @@ struct invocation {
 static bool read_invocation(struct invocation *into)
 {
     size_t length = 0, at = 0;
+    memset(into, 0, sizeof(*into));
     if (file_read_whole("invocation.read", INVOCATION_PATH, into->text, FILE_BYTES_MAX, &length))
         return false;
     for (size_t i = 0; i < length; i++)
@@ -95,4 +96,19 @@ int invocation_load(struct config *ret_config, struct error *error)
     (void)!fchdir(data_fd);
     (void)close(data_fd);
     return code;
+}
+
+bool invocation_is_unrelated(const char *directory, const char *file)
+{
+    struct config last = {0};
+    struct error error;
+    int own_fd = open(".", O_PATH | O_CLOEXEC);
+    if (own_fd < 0)
+        return false;
+    int code = chdir(directory) ? -EINVAL : invocation_load(&last, &error);
+    (void)!fchdir(own_fd);
+    (void)close(own_fd);
+    if (code == -EINVAL || !last.node_id[0] || last.seeds_count)
+        return false;
+    return !last.file[0] || (!code && strcmp(last.file, file) != 0);
 }

@@ -270,6 +270,42 @@ class Places(Case):
         old.rename(node.data)
         self.assertEqual(node.start().get("live"), "yes")
 
+    def node_beside_data(self, source: str, has_seeds: bool = False) -> Node:
+        """A node with the same id has run in `data` beside the file of the result, with settings from `source`."""
+        node = Node(BUILD, has_etcd=False, http_processes=1, source=source)
+        self.addCleanup(node.close)
+        node.data, node.settings["seeds"] = node.folder / "data", node.url if has_seeds else None
+        node.start().put("first", "yes")
+        node.stop()
+        node.source, node.data, node.settings["seeds"] = "file", node.data / "n0", None
+        return node
+
+    def test_data_of_another_setup_is_no_obstacle(self) -> None:
+        for source in "flags", "environment", "file":
+            node = self.node_beside_data(source)
+            node.config = node.folder / "second.yaml"
+            self.assertNotIn("has data of this node", launch(node, "doctor")[1])
+            for place, status in ("data/n0", 404), ("other", 404), ("data", 200):
+                node.data = node.folder / place
+                self.assertEqual(request(node.start().http, "GET /kv/first")[0], status)
+                node.stop()
+
+    def test_data_that_may_be_of_this_setup_is_one(self) -> None:
+        edited, member = self.node_beside_data("file"), self.node_beside_data("flags", has_seeds=True)
+        renamed, unknown = self.node_beside_data("file"), self.node_beside_data("flags")
+        renamed.config = renamed.config.rename(renamed.folder / "renamed.yaml")
+        (unknown.folder / "data/.invocation").unlink()
+        for node in edited, member, renamed, unknown:
+            self.refuses(launch(node), "has data of this node")
+
+    def test_unreadable_folder_is_no_obstacle(self) -> None:
+        unprivileged = () if os.getuid() else ("setpriv", "--bounding-set=-dac_override,-dac_read_search")
+        node = Node(BUILD, has_etcd=False, http_processes=1, source="file", prefix=unprivileged)
+        self.addCleanup(node.close)
+        (node.folder / "data").mkdir(mode=0)
+        self.addCleanup((node.folder / "data").rmdir)
+        self.assertTrue(takes_writes(node.start()))
+
     def test_data_was_moved_aside(self) -> None:
         first, second = self.form(2)
         for node in first, second:
