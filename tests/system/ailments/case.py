@@ -60,7 +60,7 @@ def losses_of(scene, clients):
     deadline = time.monotonic() + BOUND_S  # for the last events
     while True:
         losses = wait_for("the keys", lambda: {client.name: client.losses(scene.healthy) for client in clients})
-        if not any(losses.values()) or time.monotonic() > deadline:
+        if not any("wrong events" in found for found in losses.values()) or time.monotonic() > deadline:
             return losses
         time.sleep(0.2)
 

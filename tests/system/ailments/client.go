@@ -1,7 +1,7 @@
-// usage: client LEASE ENDPOINT...
+// usage: client PREFIX TIMEOUT LEASE ENDPOINT...
 //
-// One client of etcd's Go library, for clients.py. Each line of the input is "write KEY", "read KEY" or "renew -".
-// The response is the same verb, and "ok" or an error. The watch prints "event KEY".
+// One client of etcd's Go library, for clients.py. Each line of the input is "ID write KEY", "ID read KEY" or
+// "ID renew -". The response is the same ID, and "ok" or an error. The watch of PREFIX prints "event KEY".
 package main
 
 import (
@@ -16,17 +16,16 @@ import (
 	etcd "go.etcd.io/etcd/client/v3"
 )
 
-const timeout = 2 * time.Second
-
+var timeout time.Duration
 var client *etcd.Client
 var lease int64
 
 // As in Kubernetes, the watch requires a leader, and begins again if the library gives it up.
-func watch(created chan<- bool) {
+func watch(prefix string, created chan<- bool) {
 	next := int64(1)
 	for ; ; time.Sleep(100 * time.Millisecond) {
 		ctx, cancel := context.WithCancel(etcd.WithRequireLeader(context.Background()))
-		for response := range client.Watch(ctx, "go/", etcd.WithPrefix(), etcd.WithRev(next), etcd.WithCreatedNotify()) {
+		for response := range client.Watch(ctx, prefix, etcd.WithPrefix(), etcd.WithRev(next), etcd.WithCreatedNotify()) {
 			if response.Created && created != nil {
 				close(created)
 				created = nil
@@ -75,30 +74,31 @@ func do(verb, key string) error {
 
 func main() {
 	var err error
-	lease, _ = strconv.ParseInt(os.Args[1], 10, 64)
+	timeout, _ = time.ParseDuration(os.Args[2])
+	lease, _ = strconv.ParseInt(os.Args[3], 10, 64)
 	// gRPC allows no shorter time between pings.
-	client, err = etcd.New(etcd.Config{Endpoints: os.Args[2:3], DialKeepAliveTime: 10 * time.Second,
+	client, err = etcd.New(etcd.Config{Endpoints: os.Args[4:5], DialKeepAliveTime: 10 * time.Second,
 		DialKeepAliveTimeout: timeout})
 	if err != nil {
 		panic(err)
 	}
 	// Both streams begin on the first endpoint.
 	created := make(chan bool)
-	go watch(created)
+	go watch(os.Args[1], created)
 	<-created
 	for do("renew", "") != nil {
 	}
-	client.SetEndpoints(os.Args[2:]...)
+	client.SetEndpoints(os.Args[4:]...)
 	for {
-		var verb, key string
-		if _, err := fmt.Scanln(&verb, &key); err != nil {
+		var id, verb, key string
+		if _, err := fmt.Scanln(&id, &verb, &key); err != nil {
 			return
 		}
 		go func() {
 			if err := do(verb, key); err != nil {
-				fmt.Printf("%s %q\n", verb, err)
+				fmt.Printf("%s %q\n", id, err)
 			} else {
-				fmt.Println(verb, "ok")
+				fmt.Println(id, "ok")
 			}
 		}()
 	}

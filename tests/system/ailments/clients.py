@@ -5,6 +5,7 @@ The watch of each client begins on the first of its nodes, which is the one that
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -21,7 +22,7 @@ from support.lib.process import Process
 HERE = pathlib.Path(__file__).resolve().parent
 PAUSE_S = 0.1, 0.4  # between requests of one kind; in a fixed rhythm, round robin could keep all writes off one node
 STALL_S = 1  # a request or an event that takes longer is a disturbance, as a failure is
-TIMEOUT_S = 2  # of a request, as in client.go; the shell has its default
+TIMEOUT_S = 2  # of a request; the shell has its default
 LEASE_S = 20
 ACTIVITIES = "write", "read", "renew", "event"
 
@@ -34,6 +35,7 @@ def in_background(function, *arguments):
 
 class Client:
     """A subclass has `connect`, `events`, which yields keys, and `send`, which returns "ok", "missing" or an error."""
+    lease_s = LEASE_S
 
     def __init__(self, nodes):
         self.nodes, self.is_writing, self.writer = nodes, True, None
@@ -41,7 +43,7 @@ class Client:
         self.disturbances = []  # the time of the end, the activity and the result
         self.last_good = dict.fromkeys(ACTIVITIES, 0.0)  # the time of the beginning
         self.held = f"held/{self.name}".encode()
-        self.lease = nodes[0].v3("lease/grant", TTL=LEASE_S)["ID"]
+        self.lease = nodes[0].v3("lease/grant", TTL=self.lease_s)["ID"]
         nodes[0].v3("kv/put", key=self.held, lease=self.lease)
         self.connect()
         in_background(self.watch)
@@ -63,14 +65,22 @@ class Client:
     def repeat(self, verb):
         while self.is_writing or verb != "write":
             time.sleep(random.uniform(*PAUSE_S))
-            key, begun = self.written[-1] if self.written else self.held.decode(), time.monotonic()
-            if verb == "write":
-                key = f"{self.name}/{len(self.begun)}"
-                self.begun[key] = begun
-            result = self.send(verb, key)
-            self.note(verb, begun, result)
-            if verb == "write" and result == "ok":
-                self.written.append(key)
+            self.request(verb, self.key_for(verb))
+
+    def key_for(self, verb):
+        if verb != "write":
+            return self.written[-1] if self.written else self.held.decode()
+        key = f"{self.name}/{len(self.begun)}"
+        self.begun[key] = time.monotonic()
+        return key
+
+    def request(self, verb, key):
+        begun = time.monotonic()
+        result = self.send(verb, key)
+        self.note(verb, begun, result)
+        if verb == "write" and result == "ok":
+            self.written.append(key)
+        return result
 
     def watch(self):
         for key in self.events():
@@ -101,6 +111,7 @@ class Client:
 
 class Go(Client):
     name = "go"
+    timeout_s = TIMEOUT_S
     program = None  # the result of `build`
 
     @staticmethod
@@ -114,21 +125,24 @@ class Go(Client):
 
     def connect(self):
         endpoints = [node.etcd for node in self.nodes]
-        process = Process("go", self.program, self.lease, *endpoints, folder=self.nodes[0].folder)
+        process = Process(self.name, self.program, f"{self.name}/", f"{self.timeout_s}s", self.lease, *endpoints,
+                          folder=self.nodes[0].folder)
         self.child = process.spawn(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True).child
-        self.results = {activity: queue.Queue() for activity in ACTIVITIES}
+        self.ids, self.results = itertools.count(), {}
 
     def events(self):
         for line in self.child.stdout:
-            activity, text = line.rstrip().split(" ", 1)
-            if activity == "event":
+            word, text = line.rstrip().split(" ", 1)
+            if word == "event":
                 yield text
             else:
-                self.results[activity].put(text.strip('"'))
+                self.results.pop(int(word)).put(text.strip('"'))
 
     def send(self, verb, key):
-        os.write(self.child.stdin.fileno(), f"{verb} {key}\n".encode())
-        return self.results[verb].get()
+        number, result = next(self.ids), queue.Queue()
+        self.results[number] = result
+        os.write(self.child.stdin.fileno(), f"{number} {verb} {key}\n".encode())
+        return result.get()
 
 
 class Shell(Client):

@@ -33,8 +33,8 @@ def check_codes():
         sys.exit(f"each code of reasons.def needs a row in ailments.py, or a place in WITHOUT_ROW: {codes ^ listed}")
 
 
-def skip_unless_possible():
-    missing = [program for program in PROGRAMS if not shutil.which(program)]
+def skip_unless_possible(programs=PROGRAMS):
+    missing = [program for program in programs if not shutil.which(program)]
     if missing:
         print(f"skipped: no {', '.join(missing)}; run: sh deploy/packages.sh quick etcd go ailments")
     elif os.geteuid() or not os.path.exists("/dev/loop-control") or subprocess.run([*UNSHARE, "true"]).returncode:
@@ -59,14 +59,19 @@ def has_failed(program, result):
         seconds is None or exceeds(seconds, TARGET_S) for seconds in result["seconds"].values()))
 
 
-def run_case(build, parent, case):
-    folder = parent / ".".join(case)
+def run_isolated(script, build, folder, *arguments):
+    """Runs the script as process 1 of new namespaces, and returns its result."""
     folder.mkdir()
     with open(folder / "case.log", "w") as log:
         subprocess.run(["timeout", "--foreground", "--signal=KILL", str(CASE_S), *UNSHARE, sys.executable,
-                        HERE / "case.py", build, folder], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                        HERE / script, build, folder, *arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
     path = folder / "result.json"
-    result = json.loads(path.read_text()) if path.exists() else {"error": "no result"}
+    return json.loads(path.read_text()) if path.exists() else {"error": "no result"}
+
+
+def run_case(build, parent, case):
+    folder = parent / ".".join(case)
+    result = run_isolated("case.py", build, folder)
     words = [f"{client} {cell(result, client)}" for client in result.get("seconds", {})]
     words += [f"shows {' '.join(result['codes'])}"] if result.get("codes") else []
     words += [f"FAILED {result.get('error', '')} (see {folder})"] * has_failed(case[2], result)
