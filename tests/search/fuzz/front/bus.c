@@ -164,6 +164,11 @@ bool bus_client_is_up(const struct bus_client *client)
     return client->is_up;
 }
 
+void bus_client_reset(struct bus_client *client)
+{
+    client->server->is_broken = true;
+}
+
 void bus_client_flush(struct bus_client *client)
 {
     (void)client;
