@@ -219,10 +219,20 @@ int file_write_parts_at(const char *point, int fd, struct iovec *parts, int part
     return 0;
 }
 
+void (*_Atomic file_on_synced)(void);
+
+static int synced(int code)
+{
+    void (*on_synced)(void) = file_on_synced;
+    if (on_synced)
+        on_synced();
+    return code;
+}
+
 int file_sync(const char *point, int fd)
 {
     int code = fault_check(point);
-    return code ? code : file_layer->sync(fd);
+    return code ? code : synced(file_layer->sync(fd));
 }
 
 int file_code_of_sync(int code)
@@ -298,7 +308,7 @@ int file_sync_directory(const char *point, const char *path)
     int code = file_open(point, path, O_RDONLY | O_DIRECTORY, 0, &fd);
     if (code)
         return code;
-    code = file_layer->sync_full(fd);
+    code = synced(file_layer->sync_full(fd));
     file_close(fd);
     return code;
 }

@@ -32,6 +32,8 @@ struct file_layer {
 /* Tests may change it before threads start. */
 extern const struct file_layer *file_layer;
 extern const struct file_layer file_layer_system;
+/* If set, it is called after each sync, in the thread that has waited for it. */
+extern void (*_Atomic file_on_synced)(void);
 
 int file_open(const char *point, const char *path, int flags, unsigned mode, int *ret_fd);
 void file_close(int fd);

@@ -1,6 +1,7 @@
 #include "common/process/watchdog.h"
 
 #include "common/clock.h"
+#include "common/file.h"
 #include "common/process/inherit.h"
 
 #include <stdlib.h>
@@ -12,14 +13,21 @@ static struct {
     struct loop *loop;
     struct loop_timer timer; /* for the next message; not set if no watchdog is active */
     uint64_t interval_ms;
+    _Atomic uint64_t due_ms; /* of the timer, for other threads */
 } watchdog;
 
 static void watchdog_send(void *context)
 {
     (void)context;
     uint64_t delay_ms = inherit_notify("WATCHDOG=1") ? INHERIT_RETRY_MS : watchdog.interval_ms;
-    loop_timer_set(watchdog.loop, &watchdog.timer, clock_monotonic_ms() + delay_ms, watchdog_send,
-                   NULL);
+    watchdog.due_ms = clock_monotonic_ms() + delay_ms;
+    loop_timer_set(watchdog.loop, &watchdog.timer, watchdog.due_ms, watchdog_send, NULL);
+}
+
+static void watchdog_on_synced(void)
+{
+    if (clock_monotonic_ms() >= watchdog.due_ms)
+        (void)inherit_notify("WATCHDOG=1");
 }
 
 void watchdog_start(struct loop *loop)
@@ -31,8 +39,10 @@ void watchdog_start(struct loop *loop)
         return;
     watchdog.loop = loop;
     watchdog.interval_ms = strtoull(allowed_us, NULL, 10) / 1000u / WATCHDOG_SHARE;
-    if (watchdog.interval_ms > 0)
-        watchdog_send(NULL);
+    if (!watchdog.interval_ms)
+        return;
+    watchdog_send(NULL);
+    file_on_synced = watchdog_on_synced;
 }
 
 void watchdog_pulse(void)

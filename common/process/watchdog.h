@@ -4,7 +4,10 @@
  * is sent.
  *
  * The event loop sends the messages. Operations that keep one turn busy for long, such as reading
- * thousands of keys from a slow disk, must call watchdog_pulse regularly. */
+ * thousands of keys from a slow disk, must call watchdog_pulse regularly.
+ *
+ * The end of a sync counts as well, in any thread, because the event loop may be waiting for several
+ * in a row. This hides no loop that hangs: the other threads get their work from it. */
 #pragma once
 
 #include "common/loop.h"

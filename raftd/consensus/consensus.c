@@ -73,10 +73,12 @@ static void consensus_refresh_membership(struct consensus *consensus)
 
 static void consensus_save_hard_state(struct consensus *consensus)
 {
+    uint64_t began_us = clock_monotonic_us();
     consensus->hard_state.raft = consensus->raft.hard_state;
     int code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         consensus_fail(code, "hard state");
+    raft_note_saved(&consensus->raft, (clock_monotonic_us() - began_us) / 1000);
 }
 
 static void consensus_truncate(struct consensus *consensus, uint64_t index)

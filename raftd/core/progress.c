@@ -62,6 +62,8 @@ bool progress_on_match(struct progress *progress, uint64_t index)
     progress_on_arrival(progress, index);
     if (is_new) {
         progress->match = index;
+        progress->last_write_ms = progress->write_ms;
+        progress->write_ms = 0;
         progress->stall_ms = 0;
     }
     if (progress->next <= progress->match)
@@ -100,6 +102,8 @@ void progress_on_tick(struct progress *progress, uint64_t elapsed_ms, uint64_t s
 {
     progress->silence_ms += elapsed_ms;
     progress->lag_ms = progress->arrived < last_index ? progress->lag_ms + elapsed_ms : 0;
+    if (progress->match < progress->arrived && progress->silence_ms < stall_ms_max)
+        progress->write_ms += elapsed_ms;
     bool waits =
         progress->state == PROGRESS_PROBE ? progress->probe_is_pending : progress->sent_count > 0;
     progress->stall_ms = waits ? progress->stall_ms + elapsed_ms : 0;

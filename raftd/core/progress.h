@@ -30,7 +30,9 @@ struct progress {
     uint64_t stall_ms;   /* since the oldest APPEND in flight made progress */
     uint64_t arrived;    /* the last entry that the member has received, durable or not */
     uint64_t lag_ms;     /* while the member lacks entries: since it last received some */
-    uint64_t round;      /* the newest round of heartbeats that it answered */
+    /* How long the member's disk has taken for its current write, and took for the last one. */
+    uint64_t write_ms, last_write_ms;
+    uint64_t round; /* the newest round of heartbeats that it answered */
     enum progress_vote vote;
     uint32_t sent_first, sent_count;
     uint64_t sent_last_index[PROGRESS_WINDOW]; /* ring: the last entry of each APPEND in flight */

@@ -4,6 +4,8 @@
  *    may_grant_vote; paper 5.4.1).
  *  - A node that hears a leader does not vote, except for a transfer (votes.c: raft_hears_leader;
  *    thesis 4.2.3, 9.6).
+ *  - An election lasts as long as the disks need for its votes (votes.c: candidate_tick,
+ *    raft_note_saved).
  *  - Only durable entries of a member count, also those of the leader itself (commit.c:
  *    commit_advance; invariant 2).
  *  - A leader commits only entries of its own term by counting (commit.c: commit_advance; paper

@@ -6,7 +6,8 @@
  * sent and applied.
  *
  * The caller carries out an update in this order (invariant 3):
- *   1. Make raft->hard_state durable, before anything below and before the next event.
+ *   1. Make raft->hard_state durable, before anything below and before the next event. Tell
+ *      raft_note_saved how long that took.
  *   2. Truncate the log and append the entries. When they are durable, step RAFT_ON_PERSISTED.
  *   3. Send the messages. They promise nothing that is not durable yet.
  *   4. Apply the entries up to `apply_index`, and answer the reads.
@@ -145,7 +146,8 @@ struct raft_update {
 struct raft_timing {
     uint64_t election_ms; /* a follower waits for once to twice this time before an election */
     uint64_t heartbeat_ms;
-    /* A leader steps down if its disk, or the transfer of entries to a majority, takes longer. */
+    /* A leader steps down if the transfer of entries to a majority takes longer, or if its disk
+     * does while those of a majority are much faster. */
     uint64_t disk_ms;
 };
 
@@ -166,6 +168,8 @@ struct raft {
     uint64_t election_timeout_ms; /* random, between once and twice the base */
     uint64_t timeout_base_ms; /* timing.election_ms; shorter after the leader's process has ended */
     uint64_t heartbeat_ms, transfer_ms, disk_ms;
+    /* What the others get for their syncs in the election in which this node has voted. */
+    uint64_t grace_ms;
 
     /* Follower. */
     uint64_t verified_index; /* entries up to here match those of the leader of this term */
@@ -208,6 +212,8 @@ void raft_init(struct raft *raft, const struct raft_start *start);
 
 /* Handles one event. `update` is completely overwritten. */
 void raft_step(struct raft *raft, const struct raft_event *event, struct raft_update *update);
+/* Making the hard state durable has taken so long. */
+void raft_note_saved(struct raft *raft, uint64_t elapsed_ms);
 
 enum raft_send {
     RAFT_SEND_NOTHING,

@@ -39,6 +39,8 @@ raft_handler raft_on_tick, raft_on_member_gone;
 
 /* votes.c */
 void pre_campaign(struct raft *raft, struct raft_update *update);
+/* Returns whether the election may time out. */
+bool candidate_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update);
 bool raft_hears_leader(const struct raft *raft);
 bool raft_may_campaign(const struct raft *raft);
 raft_handler raft_on_prevote, raft_on_vote, raft_on_vote_reply, raft_on_timeout_now;
@@ -67,4 +69,5 @@ raft_handler raft_on_read;
 
 /* transfer.c */
 void transfer_now(struct raft *raft, struct raft_update *update);
+void transfer_tick(struct raft *raft, uint64_t elapsed_ms);
 raft_handler raft_on_transfer;

@@ -2,10 +2,17 @@
  * (votes.c), and a leader steps down if a majority or its own disk does not answer. */
 #include "raftd/core/raft_private.h"
 
+#include "raftd/core/quorum.h"
+
 #include <assert.h>
+#include <sys/param.h>
 
 /* If there is known to be no leader, the election timeout is so many times shorter. */
 #define QUICK_ELECTION_DIVISOR 20u
+/* A disk is clearly faster only by this factor, because a write can take several syncs. */
+#define FASTER_DISK_FACTOR 8u
+/* After so many times timing.disk_ms, a leader's disk hangs, whatever it knows of the others. */
+#define HUNG_DISK_FACTOR 15u
 
 uint64_t quick_timeout_ms(struct raft_timing timing)
 {
@@ -14,8 +21,9 @@ uint64_t quick_timeout_ms(struct raft_timing timing)
 
 void reset_election_timer(struct raft *raft)
 {
+    uint64_t base_ms = raft->timeout_base_ms + raft->grace_ms;
     raft->silence_ms = 0;
-    raft->election_timeout_ms = raft->timeout_base_ms + raft->random % raft->timeout_base_ms;
+    raft->election_timeout_ms = base_ms + raft->random % base_ms;
 }
 
 void become_follower(struct raft *raft, uint64_t term, uint64_t leader, struct raft_update *update)
@@ -31,6 +39,8 @@ void become_follower(struct raft *raft, uint64_t term, uint64_t leader, struct r
         raft->verified_index = raft->acknowledged_index = 0;
         raft->must_acknowledge = false;
     }
+    if (leader || raft->leader)
+        raft->grace_ms = 0;
     raft->role = RAFT_FOLLOWER;
     raft->leader = leader;
     if (leader)
@@ -64,12 +74,29 @@ void become_leader(struct raft *raft, struct raft_update *update)
 
 static bool is_heard(const struct raft *raft, uint32_t position)
 {
-    return raft->progress[position].silence_ms < raft->timing.election_ms;
+    return raft->progress[position].silence_ms < raft->timing.election_ms + raft->grace_ms;
 }
 
 static bool is_reached(const struct raft *raft, uint32_t position)
 {
-    return raft->progress[position].lag_ms < raft->timing.disk_ms;
+    return raft->progress[position].lag_ms < raft->timing.disk_ms + raft->grace_ms;
+}
+
+/* Stepping down helps only if a majority without this node is clearly faster. */
+static bool is_disk_hung(const struct raft *raft)
+{
+    uint32_t voters = 0, faster = 0;
+    for (uint32_t i = 0; i < raft->configuration.members_count; i++) {
+        const struct progress *progress = &raft->progress[i];
+        uint64_t write_ms = MAX(progress->write_ms, progress->last_write_ms);
+        if (!raft->configuration.members[i].voter)
+            continue;
+        voters++;
+        faster += progress->match > raft->persisted_index && is_heard(raft, i) &&
+                  FASTER_DISK_FACTOR * write_ms <= raft->disk_ms;
+    }
+    return raft->disk_ms >=
+           raft->timing.disk_ms * (faster >= quorum_of(voters) ? 1 : HUNG_DISK_FACTOR);
 }
 
 /* The members receive heartbeats but no entries, for example because the network loses large
@@ -86,10 +113,10 @@ static void leader_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_upda
     for (uint32_t i = 0; i < raft->configuration.members_count; i++)
         progress_on_tick(&raft->progress[i], elapsed_ms, raft->timing.election_ms,
                          raft->terms.last_index);
-    raft->transfer_ms += elapsed_ms;
-    if (raft->transfer_to && raft->transfer_ms >= raft->timing.election_ms)
-        raft->transfer_to = 0;
-    if (!members_have_quorum(raft, is_heard) || raft->disk_ms >= raft->timing.disk_ms) {
+    transfer_tick(raft, elapsed_ms);
+    if (raft_has_committed_own_term(raft)) /* until then, followers may be truncating their logs */
+        raft->grace_ms = 0;
+    if (!members_have_quorum(raft, is_heard) || is_disk_hung(raft)) {
         become_follower(raft, raft->hard_state.term, 0, update);
         return;
     }
@@ -112,6 +139,8 @@ void raft_on_tick(struct raft *raft, const struct raft_event *event, struct raft
         return;
     }
     raft->silence_ms += event->elapsed_ms;
+    if (raft->role == RAFT_CANDIDATE && !candidate_tick(raft, event->elapsed_ms, update))
+        return;
     bool is_due = raft->silence_ms >= raft->election_timeout_ms ||
                   (raft_is_only_voter(raft) && !raft->leader);
     if (is_due && raft->disk_ms < raft->timing.disk_ms && raft_may_campaign(raft))

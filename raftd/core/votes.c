@@ -1,13 +1,14 @@
 /* Elections: paper 5.2 and 5.4.1. Because of pre-votes (thesis 9.6), a node that hears no leader
- * does not disturb a cluster that has one (thesis 4.2.3). */
+ * does not disturb a cluster that has one (thesis 4.2.3). README.md explains the rules for slow disks. */
 #include "raftd/core/raft_private.h"
 
 static void ask_for_votes(struct raft *raft, enum raft_message_type type, uint64_t term,
                           struct raft_update *update)
 {
+    raft->heartbeat_ms = 0;
     for (uint32_t i = 0; i < raft->configuration.members_count; i++) {
         const struct raft_member *member = &raft->configuration.members[i];
-        if (!member->voter || member->number == raft->self)
+        if (!member->voter || member->number == raft->self || raft->progress[i].vote != VOTE_NONE)
             continue;
         struct raft_message *message = message_add(raft, update, type, member->number);
         message->term = term;
@@ -31,6 +32,7 @@ static void begin_candidacy(struct raft *raft, enum raft_role role, struct raft_
 {
     raft->role = role;
     raft->leader = 0;
+    raft->grace_ms = 0;
     reset_election_timer(raft);
     raft->verified_index = raft->acknowledged_index = 0;
     raft->must_acknowledge = false;
@@ -83,6 +85,25 @@ static bool may_still_grant_vote(const struct raft *raft, uint32_t position)
     return raft->progress[position].vote != VOTE_REFUSED;
 }
 
+static bool has_answered(const struct raft *raft, uint32_t position)
+{
+    return raft->progress[position].vote != VOTE_NONE;
+}
+
+bool candidate_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update)
+{
+    raft->heartbeat_ms += elapsed_ms;
+    if (raft->heartbeat_ms >= raft->timing.heartbeat_ms)
+        ask_for_votes(raft, RAFT_VOTE, raft->hard_state.term, update);
+    return members_have_quorum(raft, has_answered);
+}
+
+void raft_note_saved(struct raft *raft, uint64_t elapsed_ms)
+{
+    raft->grace_ms = raft->hard_state.vote ? 2 * elapsed_ms : 0;
+    reset_election_timer(raft);
+}
+
 static void count_votes(struct raft *raft, struct raft_update *update)
 {
     if (members_have_quorum(raft, granted_vote)) {
@@ -132,11 +153,17 @@ static bool may_grant_vote(const struct raft *raft, const struct raft_message *m
     return is_free && is_log_as_new(raft, message);
 }
 
+/* The candidate may not have received the vote yet. */
+static bool has_just_voted(const struct raft *raft)
+{
+    return raft->silence_ms < raft->grace_ms && raft->silence_ms < raft->timing.election_ms;
+}
+
 void raft_on_prevote(struct raft *raft, const struct raft_event *event, struct raft_update *update)
 {
     const struct raft_message *message = event->message;
     bool ok = message->term > raft->hard_state.term && !raft_hears_leader(raft) &&
-              is_log_as_new(raft, message);
+              is_log_as_new(raft, message) && !has_just_voted(raft);
     struct raft_message *reply = message_add(raft, update, RAFT_PREVOTE_REPLY, message->from);
     reply->ok = ok;
     reply->term = ok ? message->term : raft->hard_state.term;
@@ -147,11 +174,10 @@ void raft_on_vote(struct raft *raft, const struct raft_event *event, struct raft
     const struct raft_message *message = event->message;
     struct raft_message *reply = message_add(raft, update, RAFT_VOTE_REPLY, message->from);
     reply->ok = may_grant_vote(raft, message);
-    if (!reply->ok)
-        return;
+    if (!reply->ok || raft->hard_state.vote == message->from)
+        return; /* a candidate that receives nothing must not delay the others forever */
     lengthen_timeout(raft);
-    update->hard_state_changed =
-        update->hard_state_changed || raft->hard_state.vote != message->from;
+    update->hard_state_changed = true;
     raft->hard_state.vote = message->from;
 }
 

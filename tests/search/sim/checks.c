@@ -150,14 +150,31 @@ void check_losses(struct cluster *cluster, const struct node *leader)
     }
 }
 
-/* A leader whose disk hangs must step down. Otherwise its heartbeats would prevent elections
- * forever. */
+/* A majority without the leader answers, and has quickly stored all its entries. */
+static bool are_followers_healthy(const struct raft *raft)
+{
+    uint32_t voters = 0, healthy = 0;
+    for (uint32_t i = 0; i < raft->configuration.members_count; i++) {
+        const struct progress *progress = &raft->progress[i];
+        if (!raft->configuration.members[i].voter)
+            continue;
+        voters++;
+        healthy += progress->match == raft->terms.last_index &&
+                   progress->silence_ms < raft->timing.election_ms &&
+                   progress->last_write_ms <= DISK_MS / 8;
+    }
+    return healthy >= quorum_of(voters);
+}
+
+/* A leader whose disk hangs must step down, and soon if others can do better. Otherwise its
+ * heartbeats would prevent elections forever. */
 void check_disk(struct cluster *cluster, struct node *node)
 {
     bool hangs = node->raft.role == RAFT_LEADER && node->is_disk_stalled && !node->disk_is_busy &&
                  node->jobs_count;
     node->hanging_ms = hangs ? node->hanging_ms + TICK_MS : 0;
-    if (node->hanging_ms > DISK_MS + 2 * TICK_MS)
+    if (hangs &&
+        node->hanging_ms > (are_followers_healthy(&node->raft) ? 1 : 15) * DISK_MS + 2 * TICK_MS)
         cluster_violate(cluster, "node %llu stays the leader although its disk hangs",
                         (unsigned long long)node->number);
 }

@@ -83,8 +83,9 @@ MUTANTS = [
          "raft->self};"),
     ]),
     ("given vote not made durable", "vote durable", [
-        ("        update->hard_state_changed || raft->hard_state.vote != message->from;",
-         "        update->hard_state_changed;"),
+        ("    update->hard_state_changed = true;\n"
+         "    raft->hard_state.vote = message->from;",
+         "    raft->hard_state.vote = message->from;"),
     ]),
     ("old-term entry committed by counting (figure 8)", "figure 8", [
         ("if (index < raft->term_first_index || index <= raft->commit_index)",
@@ -280,8 +281,14 @@ MUTANTS = [
          "return raft->progress[position].silence_ms < raft->timing.election_ms;"),
     ]),
     ("a leader whose disk hangs does not step down", "disk hangs", [
-        ("|| raft->disk_ms >= raft->timing.disk_ms) {",
+        ("|| is_disk_hung(raft)) {",
          ") {"),
+    ]),
+    ("a candidate does not repeat a request that was lost", "wedge", [
+        ("    if (raft->heartbeat_ms >= raft->timing.heartbeat_ms)\n"
+         "        ask_for_votes(",
+         "    if (0)\n"
+         "        ask_for_votes("),
     ]),
     ("an uncommitted configuration in a snapshot", "configuration rolled back", [
         ("    packet->store = node->store;",

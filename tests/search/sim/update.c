@@ -121,6 +121,7 @@ static void carry_out(struct cluster *cluster, struct node *node, const struct p
             cluster_violate(cluster, "node %llu goes back in term",
                             (unsigned long long)node->number);
         node->hard_state = node->raft.hard_state;
+        raft_note_saved(&node->raft, node->raft.random % 8 ? 0 : 3 * TICK_MS);
         node_crash_point(cluster, node);
     }
     if (copy.append.count || copy.truncate_from) {

@@ -1,6 +1,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
+#include "common/file.h"
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "common/process/watchdog.h"
@@ -75,6 +76,18 @@ START_TEST(test_watchdog_is_notified_during_long_work)
 }
 END_TEST
 
+START_TEST(test_watchdog_is_notified_between_syncs)
+{
+    setup(NULL);
+    watchdog_start(loop);
+    ck_assert(is_notified(0));
+    ck_assert(!is_notified(2 * INTERVAL_MS));
+    ck_assert_int_eq(file_sync_directory("test", "."), 0);
+    ck_assert(is_notified(0));
+    loop_free(loop);
+}
+END_TEST
+
 START_TEST(test_watchdog_of_another_process_is_ignored)
 {
     setup("1");
@@ -115,7 +128,8 @@ START_TEST(test_watchdog_dropped_readiness_is_repeated)
 }
 END_TEST
 
-UNIT_MAIN("watchdog", test_watchdog_is_notified_while_the_loop_runs,
-          test_watchdog_is_notified_during_long_work, test_watchdog_of_another_process_is_ignored,
+UNIT_MAIN("watchdog", test_watchdog_is_notified_between_syncs,
+          test_watchdog_is_notified_while_the_loop_runs, test_watchdog_is_notified_during_long_work,
+          test_watchdog_of_another_process_is_ignored,
           test_watchdog_dropped_message_is_repeated_soon,
           test_watchdog_dropped_readiness_is_repeated)

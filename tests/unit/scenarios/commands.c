@@ -316,6 +316,14 @@ static const char *on_disk(struct scenario *scenario, const struct words *words)
     return NULL;
 }
 
+static const char *on_saves(struct scenario *scenario, const struct words *words)
+{
+    struct node *node = node_of(scenario, words, 1);
+    if (!node || words->count != 3 || !number_of(words->word[2], &node->save_ms))
+        return "saves N MS";
+    return NULL;
+}
+
 /* The random number of the node: its next election timeout is 1000 ms plus this number. */
 static const char *on_chance(struct scenario *scenario, const struct words *words)
 {
@@ -507,6 +515,7 @@ static const struct {
     {"gone", on_gone},
     {"receiving", on_receiving},
     {"disk", on_disk},
+    {"saves", on_saves},
     {"persist", on_persist},
     {"compact", on_compact},
     {"sent", on_sent},

@@ -26,6 +26,8 @@ foreach name : [
   'reads',
     'reads_forwarded',
   'restored_copy',
+  'slow_leader',
+  'slow_votes',
   'snapshots',
   'split_vote',
   'transfer',

@@ -148,6 +148,7 @@ static void carry_out(struct scenario *scenario, struct node *node, uint64_t com
                     (unsigned long long)raft->hard_state.term,
                     (unsigned long long)raft->hard_state.vote);
         node->hard_state = raft->hard_state;
+        raft_note_saved(&node->raft, node->save_ms);
     }
     if (update.append.count || update.truncate_from)
         append(scenario, node, &update, packet, label);

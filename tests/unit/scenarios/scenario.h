@@ -23,6 +23,7 @@ struct node {
     uint64_t number;
     bool is_running;
     bool disk_is_slow; /* otherwise appended entries are durable at once */
+    uint64_t save_ms;  /* reported for each save of the hard state */
     uint64_t chance;   /* the random number in each of its events */
 
     /* On disk. */
