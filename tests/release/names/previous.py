@@ -52,8 +52,9 @@ def check_data_is_refused(folder: pathlib.Path, cluster_id: str) -> None:
     assert done.returncode and REFUSAL.search(done.stderr), done
     after = contents(folder)
     changed = [path for path in before | after if before.get(path) != after.get(path)]
-    # recover first notes its intent, which the next start discards (raftd/new_cluster.h).
-    assert changed == [folder / "node1/raft/hard_state"], changed
+    # recover first notes its intent, which the next start discards (raftd/new_cluster.h), and that the node must look
+    # for a rival while it is alone (raftd/members/founding.h).
+    assert changed == [folder / "node1/raft/hard_state", folder / "node1/raft/founding"], changed
     with contextlib.closing(names.make_node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")) as node:
         node.log.unlink()
         node.spawn()

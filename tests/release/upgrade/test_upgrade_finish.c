@@ -187,22 +187,22 @@ START_TEST(test_upgrade_after_an_unfinished_one)
 }
 END_TEST
 
-static void check_entries_of_delete(struct cluster *cluster, unsigned via, uint64_t expected)
+static void check_entries_of_delete(struct cluster *cluster, unsigned via)
 {
-    ck_assert_uint_eq(work_entries_of_delete(cluster, via, false), expected);
-    ck_assert_uint_eq(work_entries_of_delete(cluster, via, true), expected);
+    ck_assert_uint_eq(work_entries_of_delete(cluster, via, false), 2);
+    ck_assert_uint_eq(work_entries_of_delete(cluster, via, true), 2);
 }
 
-/* A large delete takes a second entry only if the first one had a work limit, which 0.5 has added. */
-START_TEST(test_upgrade_after_an_unfinished_one_enables_work_limits)
+/* A large delete takes a second entry only if the first one had a work limit. */
+START_TEST(test_upgrade_after_an_unfinished_one_keeps_work_limits)
 {
     static struct cluster cluster;
     start_unfinished(&cluster, true);
     for (unsigned i = 0; i < NODES; i++)
-        check_entries_of_delete(&cluster, i, 1);
+        check_entries_of_delete(&cluster, i);
     replace_node(&cluster, 0, this_release());
     for (unsigned i = 0; i < NODES; i++)
-        check_entries_of_delete(&cluster, i, 2);
+        check_entries_of_delete(&cluster, i);
     for (unsigned i = 1; i < NODES; i++)
         replace_node(&cluster, i, this_release());
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
@@ -215,7 +215,7 @@ START_TEST(test_upgrade_after_an_unfinished_one_enables_work_limits)
     install(node, "conure-etcdd", previous_release());
     node_start(node);
     CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
-    check_entries_of_delete(&cluster, 0, 2);
+    check_entries_of_delete(&cluster, 0);
     work_prepare(&cluster);
     use(&cluster);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
@@ -300,7 +300,7 @@ END_TEST
 UNIT_MAIN_WITHIN(3600, "upgrade_finish",
                  test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
                  test_upgrade_after_an_unfinished_one,
-                 test_upgrade_after_an_unfinished_one_enables_work_limits,
+                 test_upgrade_after_an_unfinished_one_keeps_work_limits,
                  test_upgrade_after_an_unfinished_one_with_a_member_down,
                  test_upgrade_after_an_unfinished_one_begins_with_a_front_end,
                  test_upgrade_after_an_unfinished_one_begins_with_raftd)

@@ -47,12 +47,11 @@ class Model:
 
     def __init__(self):
         self.changes = collections.defaultdict(list)
-        self.records_authors = True
         self.ignored_keys = {PROBE}
 
     def add(self, kind, author, *keys):
         for key in keys:
-            self.changes[key].append((kind, author if self.records_authors else None))
+            self.changes[key].append((kind, author))
 
 
 class Client:
@@ -159,8 +158,6 @@ class Etcd(Client):
         with contextlib.closing(connect(self.node.etcd, self.node.context)) as connection:
             connection.request("POST", "/v3/lock/lock", json.dumps(body), self.headers)
             wait_for("the client waits", lambda: exists(self.node, key))
-            if self.node.release:  # 0.5 leaves the key if the client ends before etcdd has the result of its write
-                self.grant()  # the results for one process arrive in order
         wait_for("the client has left the queue", lambda: not exists(self.node, key))
         self.did("put", key)
         self.did("delete", key)
@@ -425,18 +422,14 @@ class Upgrade(Case):
         node.start()
         cluster.wait_until_healthy()
 
-    def is_recorded(self, client):
-        client.put(PROBE)
-        return json.loads(client.node.shell("log", PROBE, "--json", "--limit=1"))["author"]
-
     def work(self, nodes):
         self.write_without_credentials(nodes)
         self.let_a_key_expire(nodes[-1])
         self.check(nodes)
 
-    def test_authors_begin_with_the_first_upgraded_node(self):
-        """The upgrade from 0.4 was never finished."""
-        cluster = Cluster(BUILD, *FLAGS, "--etcd-processes=1", has_key=True)  # see give_up_waiting
+    def test_authors_continue_through_an_upgrade(self):
+        """The cluster was created by 0.4, which has no authors, and finish-upgrade never ran."""
+        cluster = Cluster(BUILD, *FLAGS, has_key=True)
         nodes, previous = cluster.nodes, os.environ["CONURE_PREVIOUS"]
         for node in nodes:
             node.release = previous
@@ -445,15 +438,8 @@ class Upgrade(Case):
         output_of("tar", "-xf", FILES_OF_0_4, "-C", nodes[0].data, "--no-same-owner", "--strip-components=1", "node1")
         self.enterContext(cluster)
         self.model.ignored_keys |= {event["key"] for event in events_of(nodes[0], "now")}
-        self.model.records_authors = False
         self.work(nodes)
-
-        self.switch(cluster, nodes[-1], None)
-        for client in [kind(Model(), node, "anonymous") for node in nodes for kind in (Http, Etcd)]:
-            wait_for("the front end has learned of it", lambda: self.is_recorded(client))
-        self.model.records_authors = True
-        self.work(nodes)
-        for node in reversed(nodes[:-1]):
+        for node in reversed(nodes):
             self.switch(cluster, node, None)
             self.work(nodes)
         self.switch(cluster, nodes[0], previous)  # it must still understand all entries and files

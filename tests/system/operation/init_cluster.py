@@ -537,14 +537,15 @@ class Expiry(Nodes):
 
 
 class Previous(Nodes):
-    def test_previous_release_refuses_a_limited_client(self):
+    def test_previous_release_confines_a_limited_client(self):
         previous = pathlib.Path(os.environ["CONURE_PREVIOUS"])
         self.init(self.place("n1", "127.0.0.1"), "--client", "kube", "--limited-client", "shop")
         self.start("n1", previous)
         self.assertEqual(self.etcdctl("n1", "put", "payroll", "1"), "OK\n")
         self.shell("token", "create", "shop", "--read", "shop/", "--write", "shop/")
-        self.assertIn("clientAuth", self.etcdctl_as("cluster/shop/client", "get payroll", code=1))
-        self.assertIn("cluster.txt", self.run_program(previous / "conure-launch", "init", "cluster", "--renew", code=2))
+        self.assertEqual(self.etcdctl_as("cluster/shop/client", "put shop/a 1"), "OK\n")
+        self.assertIn("permission denied", self.etcdctl_as("cluster/shop/client", "get payroll", code=1))
+        self.run_program(previous / "conure-launch", "init", "cluster", "--renew")
 
 
 class Recorder(http.server.BaseHTTPRequestHandler):

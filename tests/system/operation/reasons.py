@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Nodes and the doctor decide the same if the sentences of reasons are reworded, or if some programs are of the
-previous release, which has only the sentences. The states are those of new_node.py.
+previous release. The states are those of new_node.py.
 
 usage: reasons.py BUILD Reworded
        previous_release.sh BUILD reasons.py BUILD OldRaftd OldHttpd OldAdmin OldSeed OldJoiner
@@ -38,7 +38,6 @@ def reword(program):
 
 class Programs(new_node.Check):
     old = ()  # the programs of the previous release
-    code = "listed_node_silent"  # in /status
     states = STATES
 
     def __init_subclass__(cls):
@@ -66,7 +65,7 @@ class Programs(new_node.Check):
             node.wait_until(reason, lambda: re.search(reason, node.status().get("unavailable_reason", ""), re.I))
         status = second.status()
         self.assertTrue(status["cluster_may_exist"])
-        self.assertEqual(status.get("unavailable_code"), self.code)
+        self.assertEqual(status.get("unavailable_code"), "listed_node_silent")
         self.assertEqual(first.status()["cluster_id"], "")
         return status
 
@@ -86,11 +85,11 @@ class Reworded(Programs):
 
 
 class OldRaftd(Programs):
-    old, code = ("raftd",), "cluster_may_exist"
+    old = ("raftd",)
 
 
 class OldHttpd(Programs):
-    old, code = ("httpd",), None
+    old = ("httpd",)
 
 
 class OldAdmin(Programs):
@@ -107,7 +106,7 @@ class OldSeed(Programs):
 
 class OldJoiner(Programs):
     """The reverse. The seed has an old storaged, or its new cluster would require this release."""
-    old, code, states = ("storaged",), None, REFUSALS
+    old, states = ("storaged",), REFUSALS
 
     def release_of(self, index):
         return os.environ["CONURE_PREVIOUS"] if index else self.folder

@@ -223,23 +223,22 @@ class Several(Clocks):
 
 
 class Upgraded(Clocks):
-    def test_the_reset_waits_for_the_end_of_the_upgrade(self):
+    def test_the_reset_works_in_the_middle_of_an_upgrade(self):
         cluster = self.new_cluster()
         for node in cluster.nodes:
             node.release = os.environ["CONURE_PREVIOUS"]
         with cluster:
             first = cluster.nodes[0]
             before, during = self.go_ahead(cluster.nodes, YEARS_S)
-            for index, node in enumerate(cluster.nodes):
+            for index, node in enumerate(cluster.nodes[:-1]):
                 node.release = None
                 cluster.restart(index)
-                self.check_refused(first, "finish-upgrade", "reset-clock")
                 node.shell("transfer", node.name)
                 self.check_reads(node, {before: "first", during: 409})
-            wait_for("the upgrade is finished", lambda: run(BUILD / "conure-repl", f"--data-dir={first.data}",
-                                                            "finish-upgrade").returncode == 0)
             first.shell("reset-clock")
-            self.check_write(cluster.nodes[cluster.leader()], "good")
+            for node in cluster.nodes:
+                node.shell("transfer", node.name)
+                self.check_write(node, node.name)
 
 
 if __name__ == "__main__":
