@@ -45,7 +45,7 @@ static void progress_on_arrival(struct progress *progress, uint64_t index)
     if (index <= progress->arrived)
         return;
     progress->arrived = index;
-    progress->lag_ms = 0;
+    progress->stall_ms = progress->lag_ms = 0;
 }
 
 /* A member that has restarted may have lost the entries that were not durable. */

@@ -26,6 +26,7 @@ foreach name : [
   'reads',
     'reads_forwarded',
   'restored_copy',
+  'slow_follower',
   'slow_leader',
   'slow_votes',
   'snapshots',
