@@ -33,6 +33,7 @@ proto_sources = files(
   'reads/usage.c',
   'reads/watch.c',
   'status/availability.c',
+  'status/conditions.c',
   'status/load.c',
   'status/nodes.c',
   'status/process.c',

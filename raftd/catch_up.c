@@ -98,7 +98,7 @@ static void notify(struct catch_up *catch_up, bool has_connections, uint16_t hea
 {
     uint64_t now_ms = loop_now_ms(catch_up->loop);
     bool can_advance = has_connections && health == PROTO_STATUS_OK &&
-                       !state_check_diverged_index(catch_up->state_check) &&
+                       !conditions_with(catch_up->health->own.conditions, ALARM_CORRUPT) &&
                        availability_state(catch_up->availability)->kind != AVAILABILITY_DISPLACED;
     const char *line = catch_up->is_done ? INHERIT_CAUGHT_UP
                        : can_advance     ? INHERIT_BEHIND

@@ -9,7 +9,7 @@
  * asked, and agrees only while all members are up, so a rolling upgrade must not stop the next one before. */
 #pragma once
 
-#include "raftd/members/state_check.h"
+#include "raftd/health/health.h"
 #include "raftd/status/availability.h"
 
 #define CATCH_UP_ROUND_MS 1000u  /* no round follows one that was shorter */
@@ -22,7 +22,7 @@ struct catch_up {
     const struct consensus *consensus;
     struct peers *peers;
     const struct feed *feed;
-    const struct state_check *state_check;
+    const struct health *health;
     const struct availability *availability;
     /* The rest begins as zeros. */
     bool is_done;

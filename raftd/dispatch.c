@@ -216,6 +216,7 @@ static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret
     bus_server_name_client(raftd->server, peer.boot_epoch);
     bus_server_convert_client(raftd->server, converter_for(&raftd->hello, &peer));
     node_state_on_hello(&raftd->node_state, &peer);
+    nodes_check_etcdd(raftd->nodes);
     lease_barrier_on_hello(raftd->lease_barrier, &peer);
     hello_encode(welcome, &raftd->hello);
     return 0;

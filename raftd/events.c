@@ -38,7 +38,7 @@ void events_on_role(struct raftd *raftd)
         seeds_search(raftd->seeds);
         reads_on_leadership_lost(raftd->reads, &raftd->returned);
         leases_on_leadership_lost(raftd->leases);
-        snapshot_out_stop_all(raftd->snapshot_out);
+        snapshot_out_stop_all(raftd->snapshot_out, "this node is not the leader any more");
     }
     router_on_role(raftd->router);
 }
@@ -51,7 +51,7 @@ void events_on_truncated(struct raftd *raftd, uint64_t index)
 void events_on_contradiction(struct raftd *raftd, uint64_t index, uint64_t own_term,
                              uint64_t leader_term)
 {
-    state_check_on_contradiction(raftd->state_check, index, own_term, leader_term);
+    health_on_contradiction(&raftd->health, index, own_term, leader_term);
 }
 
 /* This node is as old as its oldest daemon. */
@@ -96,6 +96,7 @@ void events_on_cluster_left(struct raftd *raftd)
 {
     feed_request_status(raftd->feed);
     seeds_begin_again(raftd->seeds);
+    health_on_cluster_left(&raftd->health);
 }
 
 /* ---- peers ---- */
@@ -204,7 +205,7 @@ void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port)
 void events_on_connected(struct raftd *raftd)
 {
     consensus_answer_again(raftd->consensus);
-    loop_timer_cancel(raftd->loop, &raftd->fitness.timer); /* the member gets a report at once */
+    loop_timer_cancel(raftd->loop, &raftd->health.timer); /* the member gets a report at once */
 }
 
 void events_on_disconnected(struct raftd *raftd, uint64_t number)
@@ -225,8 +226,7 @@ void events_on_bytes_arrived(struct raftd *raftd, uint64_t number)
 
 void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state)
 {
-    state_check_on_state(raftd->state_check, from, state);
-    fitness_on_state(raftd, from, state);
+    health_on_report(&raftd->health, from, state);
 }
 
 void events_on_clock(struct raftd *raftd, uint64_t from, uint64_t time_ms)
@@ -246,8 +246,7 @@ void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier 
 
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index)
 {
-    if (from == consensus_raft(raftd->consensus)->leader)
-        state_check_on_diverged(raftd->state_check, index);
+    health_on_diverged(&raftd->health, from, index);
 }
 
 /* ---- feed ---- */
@@ -259,7 +258,7 @@ void events_on_storaged(struct raftd *raftd)
 
 void events_on_applied(struct raftd *raftd, const struct peer_state *state)
 {
-    state_check_on_applied(raftd->state_check, state);
+    health_on_applied(&raftd->health, state);
 }
 
 bool events_is_current(struct raftd *raftd)

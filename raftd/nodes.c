@@ -34,6 +34,7 @@ struct nodes {
     uint64_t started_ms;
     struct buffer message, status;
     uint32_t key_budget;
+    bool lacks_etcdd;
 };
 
 /* ---- the sample of this node ---- */
@@ -137,6 +138,18 @@ bool nodes_has_steady_httpd(const struct nodes *nodes, uint64_t member)
     return loop_now_ms(nodes->raftd->loop) <= arrived_ms + STEADY_GAP_MS;
 }
 
+/* ---- the etcdd of this node ---- */
+
+void nodes_check_etcdd(struct nodes *nodes)
+{
+    nodes->lacks_etcdd = nodes->raftd->config->etcd_address.port && !datadir_lock_owner("etcdd");
+}
+
+uint32_t nodes_conditions(const struct nodes *nodes)
+{
+    return condition_if(nodes->lacks_etcdd, IS(etcdd_down));
+}
+
 /* ---- to the other members ---- */
 
 /* Sends the newest sample, or all of them. */
@@ -165,6 +178,7 @@ void nodes_on_own(struct nodes *nodes, struct node_sample *sample)
     uint64_t self = consensus_raft(raftd->consensus)->self;
     if (!self)
         return; /* this node belongs to no cluster */
+    nodes_check_etcdd(nodes);
     complete(nodes, sample);
     note_httpd(nodes, self, sample);
     samples_add(nodes->samples, self, sample, clock_wall_ms());
@@ -210,6 +224,12 @@ void nodes_answer(struct nodes *nodes, const struct bus_route *route, uint64_t s
     raft_status_encode(&nodes->status, &raft_summary_format, &status);
     head.status = nodes->status.bytes;
     head.status_bytes = nodes->status.length;
+    nodes_check_etcdd(nodes); /* `wait` on a single node does not wait for the next sample */
+    for (uint32_t i = 0; i < members->count; i++) {
+        bool is_self = members->numbers[i] == consensus_raft(nodes->raftd->consensus)->self;
+        head.conditions[i] = health_of(&nodes->raftd->health, members->numbers[i]) |
+                             condition_if(is_self, nodes_conditions(nodes));
+    }
     nodes_ok_begin(&nodes->message, &head);
     for (uint32_t i = 0; i < members->count; i++)
         add_samples(nodes, members->numbers[i], (uint8_t)i,

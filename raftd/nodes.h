@@ -20,3 +20,7 @@ uint32_t nodes_key_budget(const struct nodes *nodes);
 bool nodes_has_steady_httpd(const struct nodes *nodes, uint64_t member);
 /* Answers NODES. */
 void nodes_answer(struct nodes *nodes, const struct bus_route *route, uint64_t since_ms);
+/* Looks whether etcdd runs, which also happens with each sample. */
+void nodes_check_etcdd(struct nodes *nodes);
+/* The result, as the condition etcdd_down. */
+uint32_t nodes_conditions(const struct nodes *nodes);

@@ -95,13 +95,14 @@ static void open_replication(struct raftd *raftd)
     struct changes_options changes = {.loop = raftd->loop,
                                       .consensus = raftd->consensus,
                                       .peers = raftd->peers,
-                                      .state_check = raftd->state_check,
+                                      .health = &raftd->health,
                                       .listed =
                                           raftd->config->members_file[0] ? &raftd->listed : NULL};
     struct snapshot_out_options out = {.loop = raftd->loop,
                                        .feed = raftd->feed,
                                        .peers = raftd->peers,
-                                       .consensus = raftd->consensus};
+                                       .consensus = raftd->consensus,
+                                       .conditions = &raftd->health.own.conditions};
     struct snapshot_in_options in = {.loop = raftd->loop,
                                      .feed = raftd->feed,
                                      .consensus = raftd->consensus,
@@ -109,6 +110,8 @@ static void open_replication(struct raftd *raftd)
     struct replicate_options replicate = {
         .loop = raftd->loop, .consensus = raftd->consensus, .peers = raftd->peers};
     raftd->repair = (struct repair){raftd->loop, raftd->consensus, raftd->peers, raftd->feed};
+    raftd->health =
+        (struct health){raftd->loop, raftd->config, raftd->consensus, raftd->peers, raftd->feed};
     raftd->changes = changes_new(&changes);
     raftd->snapshot_out = replicate.snapshots = snapshot_out_new(&out);
     raftd->snapshot_in = snapshot_in_new(&in);
@@ -173,7 +176,6 @@ int raftd_open(struct raftd *raftd, struct error *error)
     raftd->proposals = proposals_new(raftd->consensus);
     raftd->nodes = nodes_new(raftd);
     raftd->loads = loads_new(raftd);
-    raftd->state_check = state_check_new(raftd->loop, raftd->consensus, &raftd->peers);
     raftd->founding = (struct founding){raftd->loop, raftd->config, raftd->consensus};
     founding_open(&raftd->founding);
     open_availability(raftd);
@@ -192,7 +194,7 @@ int raftd_open(struct raftd *raftd, struct error *error)
                                         .consensus = raftd->consensus,
                                         .peers = raftd->peers,
                                         .feed = raftd->feed,
-                                        .state_check = raftd->state_check,
+                                        .health = &raftd->health,
                                         .availability = raftd->availability};
     raftd->arrivals = (struct arrivals){raftd->loop, raftd->consensus, raftd->peers};
     arrivals_open(&raftd->arrivals);
@@ -201,70 +203,6 @@ int raftd_open(struct raftd *raftd, struct error *error)
 }
 
 /* ---- the end of a turn ---- */
-
-/* A member that needs a snapshot would not catch up in time, and writes wait during each attempt. */
-static bool can_take_over(const struct raftd *raftd, uint64_t member)
-{
-    const struct raft *raft = consensus_raft(raftd->consensus);
-    return terms_knows(&raft->terms, raft_progress(raft, member)->match);
-}
-
-/* Transfers leadership if this node is the leader but cannot store keys, if its storaged does not
- * answer, or if its disk is late. Unless storaged is silent, the successor must have reported that it
- * is healthy. So leadership does not move back and forth when all nodes have the same problem. */
-static void transfer_if_unable(struct raftd *raftd, uint16_t health)
-{
-    uint64_t now_ms = loop_now_ms(raftd->loop);
-    bool is_silent = !feed_is_responsive(raftd->feed), is_late = fitness_is_storaged_late(raftd);
-    bool can_store = health == PROTO_STATUS_OK && !fitness_is_disk_late(raftd);
-    if (!consensus_is_leader(raftd->consensus) || (!is_silent && !is_late && can_store) ||
-        now_ms < raftd->next_transfer_ms)
-        return;
-    uint64_t successor = changes_successor(raftd->changes);
-    if (!successor || !can_take_over(raftd, successor))
-        return;
-    bool is_healthy = state_check_is_healthy(raftd->state_check, successor);
-    if ((!is_healthy && (!is_silent || now_ms < raftd->next_sick_transfer_ms)) ||
-        consensus_transfer(raftd->consensus, successor) != RAFT_DONE)
-        return;
-    raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
-    if (!is_healthy && health == PROTO_STATUS_DAMAGED)
-        raftd->next_sick_transfer_ms = now_ms + RAFTD_SICK_TRANSFER_PAUSE_MS;
-    logger_warning("leadership_transferred", "reason=\"%s\"",
-                   health == PROTO_STATUS_DAMAGED ? "this node is damaged"
-                   : is_silent || is_late         ? "storaged does not answer"
-                   : health == PROTO_STATUS_OK    ? "the disk of this node is slow"
-                                                  : "this node cannot store keys");
-}
-
-/* 0: there is none. */
-static uint64_t successor_with_httpd(const struct raftd *raftd)
-{
-    const struct membership *members = consensus_membership(raftd->consensus);
-    for (uint32_t i = 0; i < members->count; i++) {
-        uint64_t member = members->numbers[i];
-        if (changes_may_succeed(raftd->changes, i) && can_take_over(raftd, member) &&
-            state_check_is_healthy(raftd->state_check, member) &&
-            nodes_has_steady_httpd(raftd->nodes, member))
-            return member;
-    }
-    return 0;
-}
-
-/* Followers that do not forward send their clients to the leader's httpd, so that must work. */
-static void transfer_if_without_httpd(struct raftd *raftd)
-{
-    uint64_t now_ms = loop_now_ms(raftd->loop);
-    if (!consensus_is_leader(raftd->consensus) ||
-        raftd->config->follower_mode == FOLLOWER_FORWARD || now_ms < raftd->next_transfer_ms ||
-        nodes_has_steady_httpd(raftd->nodes, consensus_raft(raftd->consensus)->self))
-        return;
-    uint64_t successor = successor_with_httpd(raftd);
-    raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
-    if (successor && consensus_transfer(raftd->consensus, successor) == RAFT_DONE)
-        logger_warning("leadership_transferred",
-                       "reason=\"httpd is down, hangs or crashes in a loop\"");
-}
 
 /* If the log needs space itself, it keeps its files. */
 static void give_back_space(struct raftd *raftd)
@@ -281,6 +219,16 @@ static uint32_t key_budget_of(const struct raftd *raftd, uint16_t health)
     return health == PROTO_STATUS_NO_SPACE ? KEY_BUDGET_MIN : nodes_key_budget(raftd->nodes);
 }
 
+/* Near the limit, space is freed and used up several times a second, so disk_space counts, too. */
+static void update_health(struct raftd *raftd, uint16_t store)
+{
+    uint32_t found =
+        repair_flush(&raftd->repair) | nodes_conditions(raftd->nodes) |
+        condition_if(store == PROTO_STATUS_DAMAGED, IS(damaged)) |
+        condition_if(store == PROTO_STATUS_NO_SPACE || raftd->disk_space.is_full, IS(disk_full));
+    health_flush(&raftd->health, found, raftd->catch_up.was_done);
+}
+
 void raftd_flush(struct raftd *raftd)
 {
     router_flush(raftd->router);
@@ -289,15 +237,16 @@ void raftd_flush(struct raftd *raftd)
     if (health == PROTO_STATUS_NO_SPACE)
         give_back_space(raftd);
     disk_space_update(&raftd->disk_space, raftd->loop, health == PROTO_STATUS_NO_SPACE);
-    uint16_t files = repair_flush(&raftd->repair) ? PROTO_STATUS_DAMAGED : health;
-    fitness_flush(raftd, files);
-    transfer_if_unable(raftd, files);
-    transfer_if_without_httpd(raftd);
+    update_health(raftd, health);
+    uint32_t without_data = conditions_with(raftd->health.own.conditions, NO_DATA);
+    if (without_data)
+        snapshot_out_stop_all(raftd->snapshot_out, conditions_first(without_data)->text);
+    handover_flush(raftd);
     changes_flush(raftd->changes);
     founding_flush(&raftd->founding);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
-    leases_flush(raftd->leases, raftd->key_budget, !raftd->arrivals.awaited);
+    leases_flush(raftd->leases, raftd->key_budget, !raftd->arrivals.awaited && !without_data);
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out),
                          snapshot_out_keep_bytes(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);
@@ -307,7 +256,7 @@ void raftd_flush(struct raftd *raftd)
     consensus_flush(raftd->consensus);
     peers_flush(raftd->peers);
     feed_flush(raftd->feed);
-    availability_flush(raftd->availability, &raftd->fitness.current);
+    availability_flush(raftd->availability, raftd->health.own.conditions, raftd->health.others);
     catch_up_flush(&raftd->catch_up, health);
 }
 
@@ -346,10 +295,9 @@ void raftd_close(struct raftd *raftd)
     loop_timer_cancel(raftd->loop, &raftd->disk_space.timer);
     loop_timer_cancel(raftd->loop, &raftd->arrivals.timer);
     loop_timer_cancel(raftd->loop, &raftd->repair.timer);
-    loop_timer_cancel(raftd->loop, &raftd->fitness.timer);
+    loop_timer_cancel(raftd->loop, &raftd->health.timer);
     feed_free(raftd->feed);
     peers_free(raftd->peers);
-    state_check_free(raftd->state_check);
     loop_timer_cancel(raftd->loop, &raftd->drain_timer);
     loop_timer_cancel(raftd->loop, &raftd->files_timer);
     consensus_close(raftd->consensus);

@@ -6,7 +6,7 @@
  *   peers          the connections to other nodes               (peers/peers.h)
  *   feed           sends committed entries to storaged          (feed.h)
  *   repair         has damaged files replaced                   (repair.h)
- *   state_check    checks that all members have the same state  (state_check.h)
+ *   health         the conditions of this node and the others   (health/health.h)
  *   snapshot_out, snapshot_in   for followers that are too far behind, or damaged
  *   replicate      sends entries to followers                   (replicate.h)
  *   changes        adds and removes members                     (changes.h)
@@ -16,12 +16,12 @@
  *   arrivals       holds leases until a moved cluster is complete (arrivals.h)
  *   availability   whether this node may answer for keys        (availability.h)
  *   catch_up       whether this node is ready                   (catch_up.h)
- *   fitness        whether it and the others can serve now      (fitness.h)
  *   writes, reads, leases   serve the requests for the leader   (requests/)
  *   quota_checks   lets storaged judge commands at the quota    (quota_checks.h)
  *   lease_barrier  keeps leases alive while renewals wait       (lease_barrier.h)
  *   router         holds, forwards and retries requests         (router.h)
  *   nodes          how all nodes are doing                      (nodes.h)
+ *   handover       when a leader transfers leadership           (handover.h)
  *   scrub          checks the files of this node on the disk    (scrub.h)
  *   dispatch       receives the messages of httpd               (dispatch.c)
  *
@@ -37,13 +37,13 @@
 #include "raftd/catch_up.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/disk/disk_space.h"
-#include "raftd/fitness.h"
+#include "raftd/handover.h"
+#include "raftd/health/health.h"
 #include "raftd/loads.h"
 #include "raftd/members/arrivals.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/scaling.h"
 #include "raftd/members/seeds.h"
-#include "raftd/members/state_check.h"
 #include "raftd/nodes.h"
 #include "raftd/peers/peers.h"
 #include "raftd/replication/feed.h"
@@ -64,10 +64,6 @@
 /* Stopping waits so long for pending answers and the transfer of leadership. If the network is too slow
  * for that, the others notice the end of the process, and elect a leader early. */
 #define RAFTD_DRAIN_MS_MAX 1500u
-/* The pause between two attempts to transfer leadership to a healthy node. */
-#define RAFTD_TRANSFER_PAUSE_MS 1000u
-/* The same for a damaged node and a successor that is not healthy either, which may give it back. */
-#define RAFTD_SICK_TRANSFER_PAUSE_MS 60000u
 
 struct raftd {
     struct loop *loop;
@@ -89,7 +85,6 @@ struct raftd {
     struct scrub *scrub;
     struct peers *peers;
     struct changes *changes;
-    struct state_check *state_check;
     struct founding founding;
     struct seeds *seeds;       /* NULL: the configuration has none */
     struct scaling *scaling;   /* NULL: there is no members_file */
@@ -98,7 +93,8 @@ struct raftd {
     struct availability *availability;
     struct arrivals arrivals;
     struct catch_up catch_up;
-    struct fitness fitness;
+    struct health health;
+    struct handover handover;
     struct repair repair;
     struct disk_space disk_space;
     struct snapshot_out *snapshot_out;
@@ -110,9 +106,8 @@ struct raftd {
     bool drains_as_leader;
     struct loop_timer files_timer;
     const char *hidden_file;
-    uint64_t instance;   /* random; distinguishes processes with the same node_id */
-    uint32_t key_budget; /* for new commands (proto/commands/key_budget.h) */
-    uint64_t next_transfer_ms, next_sick_transfer_ms; /* no attempt before that */
+    uint64_t instance;          /* random; distinguishes processes with the same node_id */
+    uint32_t key_budget;        /* for new commands (proto/commands/key_budget.h) */
     uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
 };
 

@@ -63,8 +63,8 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
         status->storaged_up = feed_is_up(raftd->feed);
     }
     status->last_contact_ms = raft->role == RAFT_LEADER ? 0 : raft->silence_ms;
-    status->diverged_index = state_check_diverged_index(raftd->state_check);
-    status->state_differences = state_check_differences(raftd->state_check);
+    status->diverged_index = health_mismatch_index(&raftd->health);
+    status->state_differences = raftd->health.differences;
     status->repairs = repair_count();
     status->configuration_index = membership->index;
     status->metrics.leaders = raftd->leaders;

@@ -142,9 +142,9 @@ groups:
         expr: conure_raft_state_hash_mismatch_index > 0
         labels: {severity: critical}
         annotations:
-          summary: 'the data of {{ $labels.instance }} differs from that of the leader'
+          summary: 'the data of {{ $labels.instance }} differs from that of other members'
           section: Replace a machine or a disk
-          runbook: deploy/docs/clustering.md#replace-a-node
+          runbook: deploy/docs/damage.md#members-with-different-data
 
       - alert: ConureRepaired
         expr: conure_repairs > 0

@@ -299,7 +299,8 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     request_set_timeout(request, options->wait_ms ? options->wait_ms : LIMIT_WRITE_MS_MAX,
                         on_timeout);
     set_timer(wait, options->is_repeated ? 0 : options->ttl_ms / 3);
-    if ((request->front->server.is_draining || request->front->diversion.is_sick) &&
+    if ((request->front->server.is_draining ||
+         request->front->diversion.level >= CLIENTS_READS_DRAINED) &&
         !wait->only_confirms)
         end_for_drain(request);
 }

@@ -325,15 +325,20 @@ static void add_end(struct watch_stream *stream)
     stream->step = WATCH_STEP_END;
 }
 
-static void add_beat(struct watch_stream *stream)
+static void add_progress(struct watch_stream *stream)
 {
     const struct watcher *watcher = &stream->watcher;
-    buffer_printf(&stream->out.text, ":\n\n");
     uint64_t reached = watcher_progress(watcher);
-    if (!watcher->watch.skip && reached > stream->last_id) {
+    if (!watcher->watch.skip && !watcher->gone_oldest && reached > stream->last_id) {
         stream->last_id = reached;
         buffer_printf(&stream->out.text, "id: %llu\n\n", (unsigned long long)stream->last_id);
     }
+}
+
+static void add_beat(struct watch_stream *stream)
+{
+    buffer_printf(&stream->out.text, ":\n\n");
+    add_progress(stream);
     stream->needs_beat = false;
 }
 
@@ -356,10 +361,16 @@ static bool is_exhausted(const struct watch_stream *stream)
            reached >= stream->first_applied && reached >= liveness_applied(liveness);
 }
 
-static void end_unavailable(struct watch_stream *stream)
+/* The client resumes at its last id, and that of a quiet watch might be gone from the history by then. */
+static enum stream_outcome end_unavailable(struct watch_stream *stream)
 {
-    add_unavailable(&stream->out.text, liveness_reason(stream->front->liveness));
+    const char *reason = liveness_reason(stream->front->liveness);
+    if (!stream->watcher.until)
+        add_progress(stream);
+    if (reason)
+        add_unavailable(&stream->out.text, reason);
     stream->step = WATCH_STEP_END;
+    return stream->out.text.length ? STREAM_TEXT : STREAM_END;
 }
 
 /* There are no changes now. */
@@ -370,7 +381,7 @@ static enum stream_outcome render_rest(struct watch_stream *stream)
     else if (watcher_has_all(&stream->watcher))
         add_end(stream);
     else if (liveness_reason(stream->front->liveness) && is_exhausted(stream))
-        end_unavailable(stream);
+        return end_unavailable(stream);
     else if (stream->needs_beat)
         add_beat(stream);
     else
@@ -420,9 +431,12 @@ static void set_beat_timer(struct watch_stream *stream);
 static enum stream_outcome render(struct stream *out)
 {
     struct watch_stream *stream = (struct watch_stream *)out;
-    if (!access_is_still_valid(out->request) || stream->step == WATCH_STEP_END ||
-        (out->request->server->is_draining && stream->step == WATCH_STEP_EVENT))
+    if (!access_is_still_valid(out->request) || stream->step == WATCH_STEP_END)
         return STREAM_END;
+    if (stream->step == WATCH_STEP_EVENT &&
+        (out->request->server->is_draining ||
+         liveness_has(stream->front->liveness, LIVENESS_NO_DATA)))
+        return end_unavailable(stream);
     enum stream_outcome outcome = render_changes(stream);
     if (outcome == STREAM_TEXT)
         set_beat_timer(stream);

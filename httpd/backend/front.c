@@ -18,6 +18,7 @@
 #include "httpd/backend/status/diversion.h"
 #include "httpd/backend/status/expiring.h"
 #include "httpd/backend/status/figures.h"
+#include "httpd/backend/status/front_health.h"
 #include "httpd/backend/status/liveness.h"
 #include "httpd/backend/status/slow.h"
 #include "httpd/backend/writes/renewals.h"
@@ -73,7 +74,8 @@ static void at_turn_end(void *context)
         loop_again(front->loop);
         return;
     }
-    if (diversion_at_turn_end(front))
+    uint32_t conditions = front_conditions(front);
+    if (diversion_at_turn_end(front, conditions))
         reconnect_serve(front); /* they need not wait any longer */
     availability_tell_forwarding(front);
     initial_token_at_turn_end(front);
@@ -83,7 +85,7 @@ static void at_turn_end(void *context)
     writes_at_turn_end(front->writes);
     refresh_at_turn_end(front->refresh);
     reads_at_turn_end(front->reads);
-    liveness_at_turn_end(front->liveness);
+    liveness_at_turn_end(front->liveness, conditions);
     changes_tell(front->changes);
     run_streams(front, HTTPD_STREAMS_US);
     changes_ask(front->changes);
@@ -146,6 +148,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
 int front_open(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
     front->on_upstream_up = on_upstream_up;
+    front->pulse.on_return = reconnect_serve;
     front->on_tokens = on_tokens;
     front->on_refusal = audit_refusal;
     front->on_barrier = renewals_on_barrier;

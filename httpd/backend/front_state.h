@@ -34,16 +34,19 @@ struct pulse {
     struct loop_timer timer;
     unsigned calls_in_flight; /* to raftd */
     bool is_asked, is_lost;
+    void (*on_return)(struct front *front); /* raftd responds again */
 };
 
 /* Decides whether clients are sent away (diversion.h). */
 struct diversion {
-    uint8_t kind;         /* of the availability; with another one, the sum begins again */
-    bool has_trouble;     /* in the last turn */
-    uint64_t seen_ms;     /* when it last had */
-    uint64_t trouble_ms;  /* the sum since the node has last healed */
-    bool is_sick;         /* a member whose sum has reached the patience */
-    struct reason reason; /* of the last trouble */
+    uint8_t kind; /* of the availability; with another one, the sums begin again */
+    struct diversion_sum {
+        uint64_t ms;      /* with conditions of this level, since the node has last healed */
+        uint64_t seen_ms; /* when it last had one */
+        bool is_growing, must_heal;
+    } sums[CLIENTS_LEVELS];
+    enum clients level;   /* of a member: the highest one whose sum has reached the patience */
+    struct reason reason; /* for that */
     struct loop_timer timer;
 };
 

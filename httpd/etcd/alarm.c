@@ -3,7 +3,7 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/confirm.h"
 #include "httpd/backend/daemons/rpc.h"
-#include "httpd/backend/status/collector.h"
+#include "httpd/backend/status/front_health.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/share.h"
@@ -97,14 +97,14 @@ static void on_status(struct request *request, const struct node_status *node)
         return;
     }
     call->response.alarms = call->alarms;
-    bool is_at_quota = quota_is_reached(&node->store.quota);
-    add_alarm(call, node->store.health == PROTO_STATUS_NO_SPACE || is_at_quota || count_refusals(),
+    uint32_t conditions = front_conditions_after(request->front, node, COLLECT_STORE);
+    add_alarm(call, conditions_with(conditions, ALARM_NOSPACE) || count_refusals(),
               ETCD_ALARM_NOSPACE);
     bool is_full = call->response.alarms_count;
-    add_alarm(call, node->store.health == PROTO_STATUS_DAMAGED, ETCD_ALARM_CORRUPT);
+    add_alarm(call, conditions_with(conditions, ALARM_CORRUPT), ETCD_ALARM_CORRUPT);
     if (message->action != ETCD_ALARM_DEACTIVATE || !is_full)
         answer(call);
-    else if (is_at_quota)
+    else if (conditions & IS(quota_reached))
         call_fail_status(&call->call, PROTO_STATUS_OVER_QUOTA);
     else
         try_write(call);

@@ -1,7 +1,6 @@
 #include "httpd/etcd/health.h"
 
-#include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/status/front_health.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
@@ -9,10 +8,9 @@
 /* As in etcd, the lack of a leader does not count, because liveness probes use this service, too. */
 static bool is_serving(const struct front *front)
 {
-    bool is_sick = front->diversion.is_sick && !front->availability.state.reason.text[0];
-    return !front->server.is_draining && !is_sick && !front->node_state.is_behind &&
-           !access_awaits_token(front) && upstream_is_up(front, UPSTREAM_RAFTD) &&
-           upstream_is_up(front, UPSTREAM_STORAGED);
+    uint32_t conditions = front_conditions(front);
+    bool is_drained = front->diversion.level >= CLIENTS_DRAINED && !(conditions & IS(no_leader));
+    return !is_drained && !conditions_with(conditions, FAILS_GRPC);
 }
 
 static enum etcd_serving_status status_of(const struct front *front)

@@ -399,6 +399,7 @@ void lease_serve_keep_alive(struct request *request)
 {
     static const struct duplex_kind kind = {.request = &etcd_lease_schema,
                                             .response = &etcd_lease_response_schema,
+                                            .is_forwarded = true,
                                             .on_message = on_keep_alive,
                                             .is_busy = is_busy,
                                             .reads_ahead = reads_ahead,

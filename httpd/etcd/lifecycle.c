@@ -19,8 +19,6 @@
 #include "proto/message.h"
 #include "proto/reads/read.h"
 
-#include <string.h>
-
 /* Asks for the ids in the header of each answer early, so that the first one has them. */
 static void check_streams(struct front *front)
 {
@@ -32,9 +30,7 @@ static void check_streams(struct front *front)
 /* A node under repair has served before, and its status is of interest. */
 static bool is_new(const struct front *front)
 {
-    const char *code = front->availability.state.reason.code;
-    return availability_may_be_joining(front) && strcmp(code, reason_repairing) != 0 &&
-           strcmp(code, reason_repairs_stopped) != 0;
+    return availability_may_be_joining(front) && !(front->availability.conditions & IS(repairing));
 }
 
 /* A node that cannot serve yet attracts no clients. Calls may begin to wait after the drain has begun. */

@@ -1,65 +1,42 @@
 #include "httpd/etcd/probes.h"
 
-#include "httpd/backend/auth/access.h"
-#include "httpd/backend/status/collector.h"
-#include "httpd/backend/status/diversion.h"
+#include "httpd/backend/status/front_health.h"
 #include "httpd/etcd/rpc/errors.h"
-#include "proto/message.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* ---- checks, which return the reason of a failure, or NULL ---- */
-
-static const char *check_corruption(const struct node_status *node)
-{
-    bool is_corrupt = node->store.health == PROTO_STATUS_DAMAGED || node->raft.diverged_index;
-    return is_corrupt ? "alarm activated: CORRUPT" : NULL;
-}
-
-static const char *check_store(const struct node_status *node)
-{
-    return node->storaged_up ? NULL : "storaged does not respond";
-}
-
-static const char *check_quorum(const struct node_status *node)
-{
-    const struct availability_state *state = &node->raft.availability;
-    if (!node->raftd_up)
-        return "raftd does not respond";
-    if (!node->raft.leader.id[0])
-        return etcd_no_leader.text;
-    if (state->kind != AVAILABILITY_MEMBER || state->is_behind)
-        return "this node has not caught up with its cluster";
-    return check_store(node);
-}
-
-static const char *check_voter(const struct node_status *node)
-{
-    return raft_status_is_voter(&node->raft) ? NULL : "this node is not known to be a voter";
-}
-
-/* What the front end adds to check_quorum. */
-static const char *check_front(const struct front *front)
-{
-    const struct reason *diversion = diversion_reason(front);
-    if (diversion)
-        return diversion->text;
-    return access_awaits_token(front) ? sentence_awaits_token : NULL;
-}
+/* ---- checks ---- */
 
 static const struct check {
     const char *probe, *name;
-    unsigned needs; /* enum collect */
-    const char *(*run)(const struct node_status *node);
+    unsigned needs;   /* enum collect */
+    unsigned effects; /* of the conditions that fail it; 0: a learner does */
 } checks[] = {
-    {"/livez", "serializable_read", COLLECT_STORE, check_store},
-    {"/readyz", "data_corruption", COLLECT_BOTH, check_corruption},
-    {"/readyz", "serializable_read", COLLECT_STORE, check_store},
-    {"/readyz", "linearizable_read", COLLECT_BOTH, check_quorum},
-    {"/readyz", "non_learner", COLLECT_RAFT, check_voter},
+    {"/livez", "serializable_read", COLLECT_STORE, FAILS_LIVEZ},
+    {"/readyz", "data_corruption", COLLECT_BOTH, ALARM_CORRUPT},
+    {"/readyz", "serializable_read", COLLECT_STORE, FAILS_LIVEZ},
+    {"/readyz", "linearizable_read", COLLECT_BOTH, FAILS_QUORUM},
+    {"/readyz", "non_learner", COLLECT_RAFT, 0},
     {NULL},
 };
+
+/* Returns the reason of a failure, in the words of etcd if it has any, or NULL. */
+static const char *run(const struct check *check, const struct front *front,
+                       const struct node_status *node)
+{
+    const struct condition *first = conditions_first(
+        conditions_with(front_conditions_after(front, node, check->needs), check->effects));
+    if (!check->effects)
+        return raft_status_is_voter(&node->raft) ? NULL : "this node is not known to be a voter";
+    if (!first)
+        return NULL;
+    if (check->effects == ALARM_CORRUPT)
+        return "alarm activated: CORRUPT";
+    if (first->bit == IS(no_leader))
+        return etcd_no_leader.text;
+    return first->bit == IS(diverting) ? front->diversion.reason.text : first->text;
+}
 
 /* ---- requests ---- */
 
@@ -83,9 +60,7 @@ static void respond(struct request *request, const struct node_status *node)
     for (const struct check *check = checks; check->name; check++) {
         if (!is_wanted(&request->uri, check))
             continue;
-        const char *reason = check->run(node);
-        if (!reason && check->run == check_quorum)
-            reason = check_front(request->front);
+        const char *reason = run(check, request->front, node);
         if (reason)
             buffer_printf(&text, "[-]%s failed: %s\n", check->name, reason);
         else

@@ -1,10 +1,6 @@
 #include "httpd/etcd/version.h"
 
-#include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/upstreams.h"
-#include "httpd/backend/status/availability_watch.h"
-#include "httpd/backend/status/collector.h"
-#include "proto/message.h"
+#include "httpd/backend/status/front_health.h"
 
 #define TYPE_JSON "application/json"
 
@@ -25,34 +21,31 @@ static void answer_health(struct request *request, bool is_healthy)
                    reply_static(is_healthy ? good : bad, TYPE_JSON));
 }
 
-static void check_store(struct request *request, const struct node_status *node)
+static bool is_serializable(const struct request *request)
 {
-    bool is_full = node->store.health == PROTO_STATUS_NO_SPACE;
-    answer_health(request, is_full ? uri_has(&request->uri, "exclude", "NOSPACE")
-                                   : node->storaged_up && node->store.health == PROTO_STATUS_OK);
+    return uri_has(&request->uri, "serializable", "true");
 }
 
-static void check_both(struct request *request, const struct node_status *node)
+static unsigned needs_of(const struct request *request)
 {
-    if (!node->raftd_up || node->raft.availability.is_behind)
-        answer_health(request, false);
-    else
-        check_store(request, node);
+    return is_serializable(request) ? COLLECT_STORE : COLLECT_BOTH;
 }
 
-static bool has_leader(const struct front *front)
+static void on_status(struct request *request, const struct node_status *node)
 {
-    return upstream_is_up(front, UPSTREAM_RAFTD) && availability_allows_local_reads(front) &&
-           !front->availability.state.reason.text[0];
+    uint32_t conditions = front_conditions_after(request->front, node, needs_of(request));
+    unsigned effects =
+        FAILS_LIVEZ | FAILS_STORE | (is_serializable(request) ? 0 : FAILS_QUORUM | ALARM_CORRUPT);
+    if (uri_has(&request->uri, "exclude", "NOSPACE"))
+        conditions &= ~conditions_with(conditions, ALARM_NOSPACE);
+    answer_health(request, !conditions_with(conditions, effects));
 }
 
 void version_serve_health(struct request *request)
 {
-    if (uri_has(&request->uri, "serializable", "true"))
-        collector_ask_for(request, COLLECT_STORE, check_store);
-    else if (has_leader(request->front) && !access_awaits_token(request->front) &&
-             !request->server->is_diverting)
-        collector_ask_for(request, COLLECT_BOTH, check_both);
-    else
+    if (!is_serializable(request) &&
+        conditions_with(front_conditions(request->front), FAILS_QUORUM))
         answer_health(request, false);
+    else
+        collector_ask_for(request, needs_of(request), on_status);
 }

@@ -53,11 +53,11 @@ static const struct figure raft_figures[] = {
      "Time since the last message of the leader; 0 on the leader.",
      AT(raft_status, last_contact_ms), 1000},
     {"conure_raft_state_hash_mismatch_index",
-     "Index at which the data of this node was found to differ from the leader's; 0: no "
-     "difference.",
+     "Index at which the data of this node differs from that of a quorum, or without one from "
+     "another member's; 0: no difference.",
      AT(raft_status, diverged_index)},
     {"conure_raft_state_hash_mismatches_total",
-     "How often this node, as leader, found different data on another node.",
+     "How often this node found that another one differs from a quorum.",
      AT(raft_status, state_differences)},
     {"conure_scrub_timestamp_seconds", "When the last scrub of this node ended; 0: never.",
      AT(raft_status, scrubbed_ms), 1000},

@@ -146,6 +146,21 @@ static void put_sample(struct buffer *into, const struct node_sample *now,
 
 /* ---- a member ---- */
 
+void nodes_append_conditions(struct buffer *into, uint32_t conditions)
+{
+    const char *comma = "";
+    buffer_printf(into, "[");
+    for (const struct condition *each; (each = conditions_first(conditions));
+         conditions &= ~each->bit) {
+        bool is_fault =
+            each->clients != CLIENTS_STAY || (each->effects & (FAILS_READYZ | FAILS_WAIT));
+        buffer_printf(into, "%s{\"name\":\"%s\",\"message\":\"%s\",\"is_fault\":%s}", comma,
+                      each->name, each->text, is_fault ? "true" : "false");
+        comma = ",";
+    }
+    buffer_printf(into, "]");
+}
+
 /* Why a member that can be reached is behind. The text continues "node2 is 5,000 entries behind,
  * because". */
 static void put_reason(struct buffer *into, const struct node_sample *now,
@@ -192,8 +207,9 @@ static void put_newest(struct buffer *into, uint64_t time_ms, const struct raft_
 }
 
 /* The first sample is only compared to the second, unless it is the only one. */
-static void put_member(struct buffer *into, uint64_t time_ms, const struct raft_status *raft,
-                       unsigned server, const struct node_sample *samples, size_t count)
+static void put_member(struct buffer *into, const struct nodes_head *head,
+                       const struct raft_status *raft, unsigned server,
+                       const struct node_sample *samples, size_t count)
 {
     const struct raft_server *each = &raft->servers[server];
     bool is_self = !strcmp(each->id, raft->node_id);
@@ -212,10 +228,12 @@ static void put_member(struct buffer *into, uint64_t time_ms, const struct raft_
     if (!is_self && is_reachable)
         put_number(into, "round_trip_us", raft->peers[server].round_trip_us);
     if (count)
-        put_newest(into, time_ms, raft, is_reachable, &samples[count - 1],
+        put_newest(into, head->time_ms, raft, is_reachable, &samples[count - 1],
                    count > 1 ? &samples[count - 2] : NULL);
     if (!is_reachable)
         buffer_printf(into, ",\"lag_reason\":\"it does not answer\"");
+    buffer_printf(into, ",\"conditions\":");
+    nodes_append_conditions(into, head->conditions[server]);
     buffer_printf(into, ",\"samples\":[");
     for (size_t i = count > 1; i < count; i++) {
         buffer_printf(into, i > 1 ? "," : "");
@@ -224,10 +242,10 @@ static void put_member(struct buffer *into, uint64_t time_ms, const struct raft_
     buffer_printf(into, "]}");
 }
 
-void nodes_render(struct buffer *into, uint64_t time_ms, const struct raft_status *raft,
-                  const struct node_sample *samples, size_t count)
+void nodes_render(struct buffer *into, const struct nodes_head *head,
+                  const struct raft_status *raft, const struct node_sample *samples, size_t count)
 {
-    buffer_printf(into, "{\"time_ms\":%llu,", (number)time_ms);
+    buffer_printf(into, "{\"time_ms\":%llu,", (number)head->time_ms);
     json_append_bytes(into, "node_id", (const uint8_t *)raft->node_id, strlen(raft->node_id));
     buffer_printf(into, ",");
     json_append_bytes(into, "leader_id", (const uint8_t *)raft->leader.id, strlen(raft->leader.id));
@@ -236,7 +254,7 @@ void nodes_render(struct buffer *into, uint64_t time_ms, const struct raft_statu
         size_t own = 0;
         while (own < count && samples[own].server == server)
             own++;
-        put_member(into, time_ms, raft, server, samples, own);
+        put_member(into, head, raft, server, samples, own);
         samples += own;
         count -= own;
     }
@@ -275,7 +293,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     struct node_sample *samples = memory_new((list.left + 1) * sizeof(*samples));
     while (nodes_ok_next(&list, &samples[count]))
         count++;
-    nodes_render(&text, head.time_ms, &raft, samples, count);
+    nodes_render(&text, &head, &raft, samples, count);
     free(samples);
     request_answer(request, HTTP_OK, reply_json(&text));
 }

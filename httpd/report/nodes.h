@@ -10,5 +10,7 @@ int nodes_prepare(struct request *request, struct problem *problem);
 void nodes_serve(struct request *request);
 
 /* The answer as JSON. `samples` are those of all members, in the order of the members. */
-void nodes_render(struct buffer *into, uint64_t time_ms, const struct raft_status *raft,
-                  const struct node_sample *samples, size_t count);
+void nodes_render(struct buffer *into, const struct nodes_head *head,
+                  const struct raft_status *raft, const struct node_sample *samples, size_t count);
+/* As a JSON array, which GET /status has, too. */
+void nodes_append_conditions(struct buffer *into, uint32_t conditions);

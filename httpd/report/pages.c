@@ -9,11 +9,12 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/hash_access.h"
 #include "httpd/backend/status/expiring.h"
+#include "httpd/backend/status/front_health.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
 #include "httpd/report/busiest.h"
-#include "proto/message.h"
+#include "httpd/report/nodes.h"
 
 #include <cjson/cJSON.h>
 #include <stdio.h>
@@ -157,8 +158,17 @@ static void status_add_busy(cJSON *object, const char *name, const struct busy_p
     buffer_free(&text);
 }
 
+static void status_add_conditions(cJSON *object, uint32_t conditions)
+{
+    struct buffer text = {0};
+    nodes_append_conditions(&text, conditions);
+    buffer_append(&text, "", 1);
+    cJSON_AddRawToObject(object, "conditions", (const char *)text.bytes);
+    buffer_free(&text);
+}
+
 char *pages_render_status(const struct node_status *node, const struct config *config,
-                          const struct busy_period *busy, bool shows_hash)
+                          const struct busy_period *busy, bool shows_hash, uint32_t conditions)
 {
     static const struct raft_status nothing;
     cJSON *object = cJSON_CreateObject();
@@ -175,6 +185,8 @@ char *pages_render_status(const struct node_status *node, const struct config *c
         status_add_store(object, &node->store, shows_hash);
     if (node->storaged_up && config->backup_dir[0])
         status_add_archive(object, &node->store.archive);
+    if (conditions)
+        status_add_conditions(object, conditions);
     if (busy) {
         status_add_busy(object, "busy_prefixes", busy, busiest_append_prefixes);
         status_add_busy(object, "busy_clients", busy, busiest_append_clients);
@@ -188,7 +200,10 @@ static void answer_status_page(struct request *request, const struct node_status
     const struct busy_period *busy = NULL;
     if (access_may_read_all(request))
         busy = share_busy(loop_now_ms(front->loop));
-    char *text = pages_render_status(node, front->config, busy, hash_access_is_allowed(request));
+    uint32_t conditions = front_conditions_after(front, node, COLLECT_BOTH) |
+                          condition_if(node->raftd_up, front->availability.conditions);
+    char *text =
+        pages_render_status(node, front->config, busy, hash_access_is_allowed(request), conditions);
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }
 
@@ -345,49 +360,61 @@ int pages_prepare_ready(struct request *request, struct problem *problem)
     return 0;
 }
 
+/* Each check shows the first of its conditions. The last one has all that remain. */
+static const struct {
+    const char *name;
+    uint32_t conditions;
+} check_rows[] = {
+    {"raftd", IS(raftd_down)},
+    {"membership", IS(repairing) | IS(not_member) | IS(catching_up)},
+    {"leader", IS(no_leader)},
+    {"storaged", IS(storaged_down) | IS(damaged) | IS(disk_full)},
+    {"state_hash", IS(state_differs) | IS(data_lost)},
+    {"accepting_requests", UINT32_MAX},
+};
+#define CHECKS_COUNT (sizeof(check_rows) / sizeof(*check_rows))
+
 struct check {
     const char *name;
     bool fails;
-    const char *code, *failure;
+    struct reason reason;
 };
 
-#define CHECKS_COUNT 6u
-
-static struct check check_acceptance(const struct front *front)
+/* The daemons have more to say about some conditions than the table. */
+static struct reason explain(const struct front *front, const struct node_status *node,
+                             uint32_t conditions)
 {
-    static const char name[] = "accepting_requests";
-    const struct reason *sickness = &front->diversion.reason;
-    if (front->server.is_draining)
-        return (struct check){name, true, BECAUSE(shutting_down)};
-    if (front->diversion.is_sick)
-        return (struct check){name, true, sickness->code, sickness->text};
-    return (struct check){name, access_awaits_token(front), BECAUSE(awaits_token)};
+    const struct condition *first = conditions_first(conditions);
+    const struct availability_state *state = &node->raft.availability;
+    uint32_t of_raftd = state->kind == AVAILABILITY_MEMBER ? IS(no_leader) | IS(catching_up)
+                                                           : IS(repairing) | IS(not_member);
+    struct reason reason = state->reason;
+    if (first->bit == IS(diverting))
+        return front->diversion.reason;
+    if (!(first->bit & of_raftd) || !reason.text[0])
+        reason_set(&reason, first->code, "%s",
+                   first->effects & FAILS_STORE ? node->store.health_text : first->text);
+    return reason;
 }
 
 static void make_checks(const struct node_status *node, const struct request *request,
                         struct check checks[CHECKS_COUNT])
 {
-    bool lacks_leader = !node->raftd_up || !node->raft.leader.raft_address[0];
-    const struct availability_state *state = &node->raft.availability;
-    const struct reason *reason = &state->reason;
-    bool is_member = !node->raftd_up || state->kind == AVAILABILITY_MEMBER;
-    bool healthy = node->storaged_up && node->store.health == PROTO_STATUS_OK;
-    bool has_diverged = node->raftd_up && node->raft.diverged_index;
+    uint32_t left =
+        conditions_with(front_conditions_after(request->front, node, COLLECT_BOTH), FAILS_READYZ);
     /* If the node cannot catch up, a later check has the cause. */
-    bool is_behind = node->raftd_up && healthy && !has_diverged && state->is_behind;
+    if (conditions_with(left, FAILS_LIVEZ | FAILS_STORE | ALARM_CORRUPT))
+        left &= ~IS(catching_up);
     /* A node with a full disk still serves deletes. If another one has space, the last check fails. */
-    bool is_excused =
-        node->store.health == PROTO_STATUS_NO_SPACE && uri_find(&request->uri, "exclude");
-    checks[0] = (struct check){"raftd", !node->raftd_up, BECAUSE(raftd_down)};
-    checks[1] = (struct check){"membership", !is_member || is_behind, reason->code, reason->text};
-    checks[2] = is_member && reason->text[0]
-                    ? (struct check){"leader", lacks_leader, reason->code, reason->text}
-                    : (struct check){"leader", lacks_leader, BECAUSE(no_leader)};
-    checks[3] = node->storaged_up ? (struct check){"storaged", !healthy && !is_excused,
-                                                   reason_store_unhealthy, node->store.health_text}
-                                  : (struct check){"storaged", true, BECAUSE(storaged_down)};
-    checks[4] = (struct check){"state_hash", has_diverged, BECAUSE(state_differs)};
-    checks[5] = check_acceptance(request->front);
+    if (uri_find(&request->uri, "exclude"))
+        left &= ~IS(disk_full);
+    for (unsigned i = 0; i < CHECKS_COUNT; i++) {
+        uint32_t own = left & check_rows[i].conditions;
+        checks[i] = (struct check){check_rows[i].name, own != 0};
+        if (own)
+            checks[i].reason = explain(request->front, node, own);
+        left &= ~own;
+    }
 }
 
 static void render_check(struct buffer *into, const char *name, const struct check *check,
@@ -395,7 +422,7 @@ static void render_check(struct buffer *into, const char *name, const struct che
 {
     if (check->fails)
         buffer_printf(into, "[-] %s%s%s: %s\n", name, has_code ? " " : "",
-                      has_code ? check->code : "", check->failure);
+                      has_code ? check->reason.code : "", check->reason.text);
     else
         buffer_printf(into, "[+] %s ok\n", name);
 }
@@ -419,6 +446,9 @@ static char *render_checks(const struct check checks[CHECKS_COUNT], const struct
     for (unsigned i = 0; i < CHECKS_COUNT; i++)
         if (former_name(checks[i].name))
             render_check(&text, former_name(checks[i].name), &checks[i], has_codes);
+    if (request->front->availability.conditions & IS(state_disputed))
+        render_warning(&text, "state_hash",
+                       reason_set(&(struct reason){""}, BECAUSE(state_disputed)), has_codes);
     if (certificate_days_left() >= 0) {
         reason_set(&expiry, BECAUSE(certificate_expires), certificate_days_left());
         render_warning(&text, "certificate", &expiry, has_codes);
@@ -451,8 +481,8 @@ static void answer_ready(struct request *request, const struct node_status *node
     } else if (!failed) {
         request_answer(request, status, reply_ok());
     } else {
-        problem_set(&problem, status, "not ready: %s: %s", failed->name, failed->failure);
-        problem.code = failed->code;
+        problem_set(&problem, status, "not ready: %s: %s", failed->name, failed->reason.text);
+        problem.code = failed->reason.code;
         request_answer_problem(request, &problem);
     }
 }

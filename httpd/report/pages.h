@@ -18,6 +18,6 @@ void pages_serve_ready(struct request *request);
 /* The JSON texts, which the caller frees; for tests. */
 /* `busy` may be NULL: it contains keys, which not every client may know. */
 char *pages_render_status(const struct node_status *node, const struct config *config,
-                          const struct busy_period *busy, bool shows_hash);
+                          const struct busy_period *busy, bool shows_hash, uint32_t conditions);
 char *pages_render_raft_config(const struct raft_status *raft);
 char *pages_render_raft_stats(const struct raft_status *raft);

@@ -3,7 +3,7 @@
  * HELLO and WELCOME begin each connection. A leader sends INVITE to a node that shall join its
  * cluster. RAFT has any number of messages of the core, and ENTRIES one with its entries.
  * FORWARD is a call of httpd for the leader; the reply is that to the call. PING and PONG are
- * empty. RAFT, ENTRIES, STATE, DIVERGED, REMOVED, MOVED, CLOCK and ETCD_PORT have no reply. */
+ * empty. RAFT, ENTRIES, STATE, REPORT, DIVERGED, REMOVED, MOVED, CLOCK and ETCD_PORT have no reply. */
 #pragma once
 
 #include "common/buffer.h"
@@ -72,17 +72,21 @@ int peer_entries_decode(struct wire_reader *body, struct raft_message *ret_messa
 bool peer_entries_next(struct message_list *list, struct apply_entry *ret_entry);
 uint32_t peer_entries_count(const struct buffer *entries);
 
-/* For comparing the states of two nodes (invariant 11). */
+/* What members tell each other about themselves (raftd/health/health.h). */
 struct peer_state {
-    uint16_t health; /* PROTO_STATUS_OK, or the reason why the node cannot store keys */
+    uint16_t health; /* PROTO_STATUS_OK if the node keeps its clients */
     uint64_t applied_index;
     uint8_t hash[16];    /* of the state at the applied index */
-    uint64_t mark_index; /* apply.h */
+    uint64_t mark_index; /* a recent one; either index may be 0 */
     uint8_t mark_hash[16];
+    /* Only in REPORT. A member before PEER_REPORT_SINCE sends and gets STATE. */
+    uint32_t conditions; /* proto/status/conditions.h */
+    uint64_t sync_ms;    /* of its log, at present */
 };
+#define PEER_REPORT_SINCE 10u
 MESSAGE_FORMAT(peer_state, peer_state)
-NUMBER_FORMAT(
-    peer_diverged) /* from this index, the state of the addressee differs from the leader's */
+MESSAGE_FORMAT(peer_report, peer_state)
+NUMBER_FORMAT(peer_diverged) /* at this index, the state of the addressee is wrong */
 
 struct peer_forward {
     uint16_t type; /* of the call */

@@ -18,10 +18,10 @@ const struct format availability_ok_format = {
             MEMBER_UP_TO(availability_reply, state.kind, AVAILABILITY_KIND_MAX),
             MEMBER(availability_reply, state.reason.text), COPY(availability_reply, proofs.hashes),
             MEMBER(availability_reply, state.reason.code),
-            MEMBER(availability_reply, state.has_doubt),
-            MEMBER(availability_reply, fitness.ailment.code),
-            MEMBER(availability_reply, fitness.ailment.text),
-            MEMBER_UP_TO(availability_reply, fitness.others, OTHERS_MAY_SERVE)),
+            MEMBER(availability_reply, state.has_doubt), MEMBER(availability_reply, ailment.code),
+            MEMBER(availability_reply, ailment.text),
+            MEMBER_UP_TO(availability_reply, others, OTHERS_MAY_SERVE), SINCE(10),
+            MEMBER(availability_reply, conditions)),
     .is_valid = reply_is_valid};
 
 const struct format node_state_format = {

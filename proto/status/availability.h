@@ -7,6 +7,7 @@
 #include "common/config/cluster_key.h"
 #include "proto/contracts/reasons.h"
 #include "proto/format.h"
+#include "proto/status/conditions.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,16 +40,11 @@ struct availability_proofs {
     uint8_t hashes[CLUSTER_KEYS_MAX * AVAILABILITY_PROOF_BYTES];
 };
 
-/* Whether the clients of this node have somewhere else to go (raftd/fitness.h). */
+/* Whether the clients of this node have somewhere else to go (raftd/health/health.h). */
 enum availability_others {
     OTHERS_NONE = 0,      /* there is no other member */
-    OTHERS_UNABLE = 1,    /* they are down, or report ailments themselves */
+    OTHERS_UNABLE = 1,    /* they are down, or send their own clients away */
     OTHERS_MAY_SERVE = 2, /* at least one does, or nothing is known to the contrary */
-};
-
-struct availability_fitness {
-    struct reason ailment; /* why a member with a leader cannot serve now; empty if it can */
-    uint8_t others;        /* enum availability_others */
 };
 
 struct availability_call {
@@ -63,7 +59,9 @@ struct availability_reply {
     uint64_t version;
     struct availability_state state;
     struct availability_proofs proofs;
-    struct availability_fitness fitness;
+    uint8_t others;        /* enum availability_others */
+    uint32_t conditions;   /* those that raftd has found */
+    struct reason ailment; /* what release 0.6 has instead (convert.c) */
 };
 MESSAGE_FORMAT(availability_ok, availability_reply)
 

@@ -35,7 +35,8 @@ const struct format node_samples_format = {0, NO_MEMBERS, .record = &node_sample
 
 const struct format nodes_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
-const struct format nodes_ok_format = {
-    sizeof(struct nodes_head),
-    MEMBERS(MEMBER(nodes_head, time_ms), BLOB(nodes_head, status, 0, 65536)),
-    .record = &node_sample_format};
+const struct format nodes_ok_format = {sizeof(struct nodes_head),
+                                       MEMBERS(MEMBER(nodes_head, time_ms),
+                                               BLOB(nodes_head, status, 0, 65536), SINCE(10),
+                                               NUMBERS(nodes_head, conditions)),
+                                       .record = &node_sample_format};

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "proto/format.h"
+#include "proto/status/status.h"
 
 /* Often enough for a plot, and too rarely to cost anything. */
 #define NODE_SAMPLE_MS 5000u
@@ -69,5 +70,6 @@ struct nodes_head {
     uint64_t time_ms;      /* for the next question */
     const uint8_t *status; /* in raft_summary_format (status.h) */
     size_t status_bytes;
+    uint32_t conditions[STATUS_SERVERS_MAX]; /* of each of its servers (conditions.h) */
 };
 LIST_FORMAT(nodes_ok, nodes_head, node_sample)

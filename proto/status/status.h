@@ -93,8 +93,8 @@ struct raft_status {
     uint64_t log_bytes;
     uint64_t syncs;             /* of the log, since this start */
     uint64_t entries_written;   /* since this start */
-    uint64_t diverged_index;    /* where this node's state was found to differ; 0: it was not */
-    uint64_t state_differences; /* only on the leader: differences found on other nodes */
+    uint64_t diverged_index;    /* where this node's state differs or is disputed; 0: nowhere */
+    uint64_t state_differences; /* reports of other members whose state differs */
     uint64_t repairs;           /* that this node has begun, according to raft/repairs */
     bool storaged_up;
     uint64_t

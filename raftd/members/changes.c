@@ -230,9 +230,14 @@ static bool is_better_leader(const struct changes *changes, uint32_t a, uint32_t
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     const struct progress *one = &raft->progress[a], *other = &raft->progress[b];
-    bool one_stores = state_check_is_healthy(changes->options.state_check, one->member);
-    bool other_stores = state_check_is_healthy(changes->options.state_check, other->member);
+    bool one_stores = health_is_good(changes->options.health, one->member);
+    bool other_stores = health_is_good(changes->options.health, other->member);
     return one_stores == other_stores ? one->match > other->match : one_stores;
+}
+
+static bool has_wrong_data(const struct changes *changes, uint64_t member)
+{
+    return conditions_with(health_of(changes->options.health, member), NO_DATA);
 }
 
 bool changes_may_succeed(const struct changes *changes, uint32_t position)
@@ -241,6 +246,7 @@ bool changes_may_succeed(const struct changes *changes, uint32_t position)
     const struct progress *progress = &raft->progress[position];
     return raft->configuration.members[position].voter && progress->member != raft->self &&
            progress->silence_ms < raft->timing.election_ms && !progress->has_lost_entries &&
+           !has_wrong_data(changes, progress->member) &&
            peers_counters(changes->options.peers, progress->member).is_connected;
 }
 
@@ -275,6 +281,9 @@ void changes_transfer(struct changes *changes, const struct bus_route *route, co
         changes_end(changes, PROTO_STATUS_OK, "%s", "");
     } else if (!changes->number) {
         changes_end(changes, PROTO_STATUS_REFUSED, "no other voter can be reached");
+    } else if (has_wrong_data(changes, changes->number)) {
+        changes_end(changes, PROTO_STATUS_REFUSED,
+                    "%s cannot lead: its data differs from that of a quorum", id);
     } else if (consensus_transfer(consensus, changes->number) != RAFT_DONE) {
         changes_end(changes, PROTO_STATUS_REFUSED, "%s cannot lead: it is not a voter", id);
     } else if (changes->stage == STAGE_WANTED) {

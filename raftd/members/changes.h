@@ -31,7 +31,7 @@
 #include "common/timeouts.h"
 #include "proto/raft/members.h"
 #include "raftd/consensus/consensus.h"
-#include "raftd/members/state_check.h"
+#include "raftd/health/health.h"
 #include "raftd/peers/peers.h"
 
 /* A snapshot may take longer. Then the node continues as a learner. */
@@ -49,7 +49,7 @@ struct changes_options {
     struct loop *loop;
     struct consensus *consensus;
     struct peers *peers;
-    const struct state_check *state_check;
+    const struct health *health;
     const struct member_list *listed; /* the only new ids that may join; NULL: any */
 };
 

@@ -54,7 +54,8 @@ struct feed {
     uint16_t store_health;                 /* a PROTO_STATUS, as reported last */
     struct store_damaged damage;
     bool is_unusable, is_held;
-    bool needs_quota_checks;
+    bool needs_quota_checks, was_at_quota;
+    bool has_hash; /* of the present store */
     struct feed_call calls[FEED_CALLS_MAX];
     unsigned calls_count;
     struct hello storaged; /* its last greeting; zeros: there was none */
@@ -98,10 +99,11 @@ static void feed_on_cast(void *context, uint16_t type, struct wire_reader *body)
 
 /* ---- storaged's status ---- */
 
-/* Until all applied entries are durable, and until a full disk has space again. */
+/* Until all applied entries are durable, until a full disk has space again, and near the quota. */
 static bool feed_has_to_poll(const struct feed *feed)
 {
-    return feed->applied_index > feed->durable_index || feed->store_health == PROTO_STATUS_NO_SPACE;
+    return feed->applied_index > feed->durable_index ||
+           feed->store_health == PROTO_STATUS_NO_SPACE || feed->needs_quota_checks;
 }
 
 static void feed_note(struct feed *feed, uint64_t applied_index, uint64_t durable_index,
@@ -164,7 +166,7 @@ static bool feed_begin(struct feed *feed, const struct store_status *status)
     feed->next_index = status->applied_index + 1;
     if (!feed->must_send_again && !feed->is_unusable)
         logger_info("feeding", "from_index=%llu", (unsigned long long)feed->next_index);
-    feed->must_send_again = false;
+    feed->must_send_again = feed->has_hash = false;
     return true;
 }
 
@@ -207,6 +209,7 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
     }
     feed->has_bad_status = false;
     feed->needs_quota_checks = status.quota.needs_checks;
+    feed->was_at_quota = quota_is_reached(&status.quota);
     if (feed->state == FEED_ASKING && !feed_begin(feed, &status))
         return;
     if (status.health == PROTO_STATUS_DAMAGED && !feed->damage.text[0])
@@ -346,6 +349,7 @@ static bool feed_on_applied(struct feed *feed, const struct feed_call *call, uin
     memcpy(state.hash, head.state_hash, sizeof(state.hash));
     memcpy(state.mark_hash, head.mark_hash, sizeof(state.mark_hash));
     events_on_applied(feed->options.raftd, &state);
+    feed->has_hash = true;
     feed->must_send_again = !is_whole;
     return is_whole;
 }
@@ -442,19 +446,31 @@ static bool feed_may_send(const struct feed *feed)
            consensus_is_running(feed->options.consensus);
 }
 
-static void feed_report_idle(void *context)
+/* An APPLY without entries tells storaged that its state is the latest. */
+static void feed_apply_nothing(struct feed *feed)
 {
-    struct feed *feed = context;
-    struct consensus *consensus = feed->options.consensus;
-    loop_timer_set(feed->options.loop, &feed->idle_timer,
-                   loop_now_ms(feed->options.loop) + feed->options.idle_ms, feed_report_idle, feed);
-    consensus_check_clock(consensus);
     if (!feed_may_send(feed) || feed->calls_count > 0 || !events_is_current(feed->options.raftd) ||
-        consensus_is_own_clock_fast(consensus) ||
-        feed->next_index <= consensus_apply_index(consensus))
+        feed->next_index <= consensus_apply_index(feed->options.consensus))
         return;
     feed_begin_apply(feed);
     (void)feed_call(feed);
+}
+
+static void feed_report_idle(void *context)
+{
+    struct feed *feed = context;
+    loop_timer_set(feed->options.loop, &feed->idle_timer,
+                   loop_now_ms(feed->options.loop) + feed->options.idle_ms, feed_report_idle, feed);
+    consensus_check_clock(feed->options.consensus);
+    if (!consensus_is_own_clock_fast(feed->options.consensus))
+        feed_apply_nothing(feed);
+}
+
+/* A continuous backup relies on the pace of feed_report_idle, which brings the hash, too. */
+void feed_ask_for_hash(struct feed *feed)
+{
+    if (!feed->has_hash && !feed->options.idle_ms)
+        feed_apply_nothing(feed);
 }
 
 /* Whether this storaged cannot apply all commands that the log may contain. */
@@ -616,6 +632,11 @@ uint16_t feed_health(const struct feed *feed)
 bool feed_needs_quota_checks(const struct feed *feed)
 {
     return feed->needs_quota_checks;
+}
+
+bool feed_is_at_quota(const struct feed *feed)
+{
+    return feed->needs_quota_checks && feed->was_at_quota;
 }
 
 const char *feed_damage(const struct feed *feed)

@@ -83,11 +83,14 @@ uint64_t feed_outage_ms(const struct feed *feed);
 uint64_t feed_silence_ms(const struct feed *feed);
 /* Calls storaged unless a reply is due already, so that its silence is noticed. */
 void feed_probe(struct feed *feed);
+/* Causes events_on_applied even without a new entry, if there was none for the present store. */
+void feed_ask_for_hash(struct feed *feed);
 /* Whether this node can store keys (a PROTO_STATUS): the health of storaged, and the space for the
  * log. */
 uint16_t feed_health(const struct feed *feed);
 /* Whether the quota may be reached (proto/raft/quota.h). */
 bool feed_needs_quota_checks(const struct feed *feed);
+bool feed_is_at_quota(const struct feed *feed);
 /* The damage that storaged has found, also before a restart; NULL: none since feed_on_installed. */
 const char *feed_damage(const struct feed *feed);
 void feed_on_installed(struct feed *feed);

@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "proto/message.h"
 #include "proto/raft/snapshot.h"
+#include "proto/status/conditions.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -151,16 +152,16 @@ static void compact_damaged_log(struct repair *repair)
         consensus_compact(repair->consensus);
 }
 
-bool repair_flush(struct repair *repair)
+uint32_t repair_flush(struct repair *repair)
 {
     compact_damaged_log(repair);
     if (!damage_for_snapshot(repair))
-        return repair->is_compacting;
+        return condition_if(repair->is_compacting, IS(damaged));
     if (repair->term != consensus_raft(repair->consensus)->hard_state.term)
         set_needed(repair, 0);
     if (!repair->is_asking && !loop_timer_is_set(&repair->timer))
         ask(repair);
-    return true;
+    return IS(damaged) | condition_if(repair_explain(repair, &(struct reason){""}), IS(repairing));
 }
 
 bool repair_explain(const struct repair *repair, struct reason *ret_reason)

@@ -5,7 +5,7 @@
  *   the log, while it runs   the segment is compacted when storaged has stored its entries
  *   the log, at the start    a snapshot replaces log and store (WITHOUT_LOG in consensus.h)
  *
- * A damaged leader first transfers leadership (raftd.c). A follower calls SNAPSHOT_WANTED again and
+ * A damaged leader first transfers leadership (raftd/handover.h). A follower calls SNAPSHOT_WANTED again and
  * again. The first reply has the leader's last index, and only a snapshot from there on is accepted. So
  * it contains each entry that the node has applied, and each one that it had acknowledged with a log that
  * is lost. No entries are applied meanwhile, because the store would otherwise overtake the snapshot.
@@ -41,8 +41,8 @@ struct repair {
     bool is_compacting; /* a damaged segment */
 };
 
-/* Call at turn end, before the feed is flushed. Returns whether the node is damaged. */
-bool repair_flush(struct repair *repair);
+/* Call at turn end, before the feed is flushed. Returns the conditions damaged and repairing. */
+uint32_t repair_flush(struct repair *repair);
 /* On the leader: answers SNAPSHOT_WANTED, and sets *ret_is_due if the snapshot can begin. -EPROTO: the
  * body is invalid. */
 int repair_answer(const struct repair *repair, struct bus_request *request, bool *ret_is_due);

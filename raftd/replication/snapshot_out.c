@@ -5,6 +5,7 @@
 #include "common/logger.h"
 #include "proto/message.h"
 #include "proto/raft/snapshot.h"
+#include "proto/status/conditions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -370,7 +371,7 @@ static void on_opened(void *context, enum bus_end end, uint16_t type, struct wir
 void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
 {
     struct buffer body = {0};
-    if (out->stream || out->has_met_damage)
+    if (out->stream || out->has_met_damage || conditions_with(*out->options.conditions, NO_DATA))
         return;
     const struct receiver *receiver = receiver_of(out, member);
     if (!receiver->index && loop_now_ms(out->options.loop) < receiver->until_ms)
@@ -408,13 +409,13 @@ uint64_t snapshot_out_receiver(const struct snapshot_out *out)
     return out->stream ? out->stream->member : 0;
 }
 
-void snapshot_out_stop_all(struct snapshot_out *out)
+void snapshot_out_stop_all(struct snapshot_out *out, const char *reason)
 {
     struct stream *stream = out->stream;
     out->has_met_damage = false;
     if (!stream)
         return;
-    stream_log(stream, "snapshot_stopped", "this node is not the leader any more");
+    stream_log(stream, "snapshot_stopped", reason);
     stream_close(stream);
     stream_unref(stream);
 }

@@ -48,6 +48,7 @@ struct snapshot_out_options {
     struct feed *feed;
     struct peers *peers;
     struct consensus *consensus;
+    const uint32_t *conditions; /* of this node */
 };
 
 struct snapshot_out *snapshot_out_new(const struct snapshot_out_options *options);
@@ -60,8 +61,8 @@ void snapshot_out_begin_wanted(struct snapshot_out *out, uint64_t member);
 bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member);
 /* The member that gets a snapshot now, for either reason; 0: none. */
 uint64_t snapshot_out_receiver(const struct snapshot_out *out);
-/* This node is not the leader any more. */
-void snapshot_out_stop_all(struct snapshot_out *out);
+/* This node is not the leader any more, or must not pass on its data. */
+void snapshot_out_stop_all(struct snapshot_out *out, const char *reason);
 /* The arguments of consensus_keep_after. Call the first in each turn: it notes the members' progress. */
 uint64_t snapshot_out_keep_after(struct snapshot_out *out);
 uint64_t snapshot_out_keep_bytes(const struct snapshot_out *out);

@@ -6,7 +6,8 @@
 bool writes_are_accepted(const struct writes *writes)
 {
     return !writes->is_draining && feed_is_responsive(writes->feed) &&
-           availability_may_serve(writes->availability);
+           availability_may_serve(writes->availability) &&
+           !availability_has_effect(writes->availability, NO_DATA);
 }
 
 void writes_propose(const struct writes *writes, const struct bus_route *route,

@@ -233,12 +233,18 @@ static void answer_if_waiting(const struct availability *availability, struct fr
 }
 
 /* Returns whether it has changed. */
-static bool update_fitness(struct availability_fitness *current,
-                           const struct availability_fitness *next)
+static bool update_health(struct availability_reply *current, uint32_t conditions,
+                          enum availability_others others)
 {
-    if (next->others == current->others && !strcmp(next->ailment.text, current->ailment.text))
+    if (conditions == current->conditions && others == current->others)
         return false;
-    *current = *next;
+    const struct condition *ailment =
+        conditions_first(conditions_at(conditions & ~IS(no_leader), CLIENTS_READS_DRAINED));
+    current->conditions = conditions;
+    current->others = others;
+    current->ailment = (struct reason){""};
+    if (ailment)
+        reason_set(&current->ailment, ailment->code, "%s", ailment->text);
     return true;
 }
 
@@ -253,8 +259,8 @@ static void log_exclusion(const struct availability_state *current,
                      logger_quoted(quoted, sizeof(quoted), next->reason.text));
 }
 
-void availability_flush(struct availability *availability,
-                        const struct availability_fitness *fitness)
+void availability_flush(struct availability *availability, uint32_t conditions,
+                        enum availability_others others)
 {
     struct availability_state next; /* it is large, and this runs in every turn of the event loop */
     next.reason.code[0] = next.reason.text[0] = '\0';
@@ -264,8 +270,8 @@ void availability_flush(struct availability *availability,
     decide(availability, &next);
     struct availability_state *current = &availability->current.state;
     bool has_new_proofs = update_proofs(availability);
-    bool has_new_fitness = update_fitness(&availability->current.fitness, fitness);
-    if (!has_new_proofs && !has_new_fitness && next.kind == current->kind &&
+    bool has_new_health = update_health(&availability->current, conditions, others);
+    if (!has_new_proofs && !has_new_health && next.kind == current->kind &&
         next.has_doubt == current->has_doubt && !strcmp(next.reason.code, current->reason.code) &&
         !strcmp(next.reason.text, current->reason.text))
         return;
@@ -363,6 +369,11 @@ const struct availability_state *availability_state(const struct availability *a
 bool availability_is_undecided(const struct availability *availability)
 {
     return founding_is_waiting(availability->options.founding);
+}
+
+bool availability_has_effect(const struct availability *availability, unsigned effects)
+{
+    return conditions_with(availability->current.conditions, effects);
 }
 
 bool availability_may_serve(const struct availability *availability)

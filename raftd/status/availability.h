@@ -41,11 +41,13 @@ bool availability_must_forward(const struct availability *availability, uint64_t
 /* A member of another cluster says that this node's address belongs to its cluster. */
 void availability_on_claimed(struct availability *availability, const struct peer_hello *claimant);
 /* Call at turn end. */
-void availability_flush(struct availability *availability,
-                        const struct availability_fitness *fitness);
+void availability_flush(struct availability *availability, uint32_t conditions,
+                        enum availability_others others);
 const struct availability_state *availability_state(const struct availability *availability);
 /* The node will soon know whether it may serve, so requests should wait. */
 bool availability_is_undecided(const struct availability *availability);
+/* Whether a condition of this node has one of these effects. */
+bool availability_has_effect(const struct availability *availability, unsigned effects);
 /* False: this node must not answer reads and writes, even if it is the leader of its own
  * cluster. */
 bool availability_may_serve(const struct availability *availability);

@@ -177,6 +177,8 @@ foreach name, cases : {'repair_store': ['Store'], 'repair_stores': ['SeveralStor
   'repair_credentials': ['Credentials'], 'repair_others': ['Alone', 'ContinuousBackup']}
   test(name, repair, suite: 'integration', timeout: 600, depends: binaries, args: [meson.project_build_root(), cases])
 endforeach
+test('divergence', find_program('damage/divergence.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: meson.project_build_root())
 random_damage = find_program('damage/random_damage.py')
 test('random_damage', random_damage, suite: ['integration', 'heavy'], timeout: 600, depends: binaries,
   args: [meson.project_build_root(), '7'])

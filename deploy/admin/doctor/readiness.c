@@ -74,6 +74,8 @@ static const struct advice
         "the other nodes."},
     for_see_log = {LOG, THEN "Look at its last lines in the log."},
     for_keep_data = {REPLACE, THEN "Move the data directory of this node away, and keep it."},
+    for_keep_all_data = {"damage.md#members-with-different-data", THEN "Keep the data of all members. Start those "
+        "that are down, so that a quorum can decide."},
     for_initial_token = {"security.md#initial-token",
         THEN "The node creates it as soon as the cluster accepts writes."},
     for_let_it_stop = {LOG, THEN "Wait until the node has stopped."},

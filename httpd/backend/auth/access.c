@@ -494,7 +494,8 @@ int access_check_origin(const struct request *request, struct problem *problem)
 static int ask_for_token(const struct request *request, struct problem *problem)
 {
     const struct front *front = request->front;
-    bool has_outage = front->availability.state.reason.text[0] || !upstreams_are_up(front) ||
+    bool has_outage = (front->availability.conditions & IS(no_leader)) ||
+                      !availability_may_be_member(front) || !upstreams_are_up(front) ||
                       request->knowledge == KNOWLEDGE_UNOBTAINABLE;
     bool is_certain = front->config->initial_token_file[0] ||
                       (has_outage && request->route->access == ACCESS_TOKEN);

@@ -18,7 +18,7 @@ static uint64_t waited_ms(const struct request *request)
 bool reconnect_is_possible(const struct request *request)
 {
     const struct front *front = request->front;
-    return !upstreams_are_up(front) && !front->diversion.is_sick &&
+    return !upstreams_are_up(front) && front->diversion.level < CLIENTS_DRAINED &&
            waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
 }
 
@@ -32,9 +32,11 @@ void reconnect_await(struct request *request)
     request_set_timeout(request, HTTPD_RECONNECT_MS_MAX - waited_ms(request), on_timeout);
 }
 
+/* A request that needs the other daemon, too, returns to the end of the list. */
 void reconnect_serve(struct front *front)
 {
-    struct request *request;
-    while ((request = TAILQ_FIRST(&front->disconnected)))
+    const struct request *last = TAILQ_LAST(&front->disconnected, request_list);
+    for (struct request *request = NULL;
+         request != last && (request = TAILQ_FIRST(&front->disconnected));)
         request_serve_again(request);
 }

@@ -18,8 +18,9 @@
 /* All rows of a process together fit into the LIMIT_BUS_CALLS_MAX of its connection, whichever of
  * them a front end uses. Only calls for the leader leave this machine. Their times are those that clients
  * are promised (common/limits.h), or barrier_timeout. */
-#define RAFTD(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_RAFTD
-#define STORAGED(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_STORAGED
+#define RAFTD(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_RAFTD, false
+#define STORAGED(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_STORAGED, false
+#define DATA(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_STORAGED, true
 #define CHANGES true
 #define READS false
 #define WRITE_MS (LIMIT_WRITE_MS_MAX + HTTPD_CALL_SLACK_MS)
@@ -45,27 +46,27 @@ static const struct rpc_row rows[] = {
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(SCRUB, SCRUB_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
-    {STORAGED(READ, READ_OK),                           2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
-    {STORAGED(EVALUATE, EVALUATED),                     2,                          GIVEN,                    READS},
-    {STORAGED(EVALUATE, EVALUATED),                     1,                          GIVEN,                    READS, .class = RPC_LONG},
+    {DATA(READ, READ_OK),                               2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
+    {DATA(EVALUATE, EVALUATED),                         2,                          GIVEN,                    READS},
+    {DATA(EVALUATE, EVALUATED),                         1,                          GIVEN,                    READS, .class = RPC_LONG},
     {STORAGED(STORE_STATUS, STORE_STATUS_OK),           1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(SCAN_CLOSE, SCAN_CLOSED),                 1,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS},
-    {STORAGED(SCAN_NEXT, SCAN_CHUNK),                   2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = HTTPD_SCAN_PACE_MS},
-    {STORAGED(SCAN_NEXT, SCAN_CHUNK),                   2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .class = RPC_LINEAGE, .pace_ms = ETCD_RANGE_PACE_MS},
-    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
-    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LINEAGE},
-    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   2,                          GIVEN,                    READS, .class = RPC_TIME},
-    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_LIST_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LIST},
-    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   1,                          GIVEN,                    READS, .class = RPC_LEASE},
-    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   2,                          GIVEN,                    READS, .class = RPC_PIN},
+    {DATA(SCAN_NEXT, SCAN_CHUNK),                       2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = HTTPD_SCAN_PACE_MS},
+    {DATA(SCAN_NEXT, SCAN_CHUNK),                       2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .class = RPC_LINEAGE, .pace_ms = ETCD_RANGE_PACE_MS},
+    {DATA(SCAN_OPEN, SCAN_CHUNK),                       HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
+    {DATA(SCAN_OPEN, SCAN_CHUNK),                       HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LINEAGE},
+    {DATA(SCAN_OPEN, SCAN_CHUNK),                       2,                          GIVEN,                    READS, .class = RPC_TIME},
+    {DATA(SCAN_OPEN, SCAN_CHUNK),                       HTTPD_LIST_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LIST},
+    {DATA(SCAN_OPEN, SCAN_CHUNK),                       1,                          GIVEN,                    READS, .class = RPC_LEASE},
+    {DATA(SCAN_OPEN, SCAN_CHUNK),                       2,                          GIVEN,                    READS, .class = RPC_PIN},
     {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS, .is_poll = true},
     {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       HTTPD_WATCH_CALL_MS_MAX,  READS, .class = RPC_LINEAGE, .is_poll = true},
     {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS, .class = RPC_FOLLOW, .is_poll = true},
     {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
     {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
-    {STORAGED(BACKUP, BACKUP_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
+    {DATA(BACKUP, BACKUP_PART),                         1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
     {STORAGED(BACKUP_CLOSE, BACKUP_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
-    {STORAGED(EXPORT, EXPORT_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
+    {DATA(EXPORT, EXPORT_PART),                         1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
     {STORAGED(EXPORT_CLOSE, EXPORT_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
 };
 /* clang-format on */
@@ -253,6 +254,8 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
         end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (bus_end != BUS_REPLIED || type != row->reply) {
         end(rpc, lost_status(rpc, bus_end == BUS_TIMED_OUT), NULL);
+    } else if (row->has_data && conditions_with(front->availability.conditions, NO_DATA)) {
+        end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (is_repeated(rpc, body)) {
         queue_of(front, row)->pause_end_ms = loop_now_ms(front->loop) + row->busy_ms;
         wait(rpc);

@@ -74,6 +74,7 @@ void rpcs_at_turn_end(struct front *front);
 struct rpc_row {
     uint16_t call, reply; /* messages */
     enum upstream_peer peer;
+    bool has_data;      /* the reply is discarded while the store is known to be wrong */
     unsigned calls_max; /* in flight */
     unsigned ms_max;    /* until the reply; 0: rpc_options has the time */
     bool changes;       /* without a reply, it is unknown what was done */

@@ -396,7 +396,7 @@ void reads_add(struct reads *reads, struct request *request)
         reconnect_await(request);
         return;
     }
-    if (!may_ask) {
+    if (!may_ask || conditions_with(front->availability.conditions, NO_DATA)) {
         fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }

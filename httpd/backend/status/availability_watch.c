@@ -63,7 +63,8 @@ void availability_watch_on_up(struct front *front)
 
 bool availability_allows_local_reads(const struct front *front)
 {
-    return front->availability.state.kind == AVAILABILITY_MEMBER;
+    return front->availability.state.kind == AVAILABILITY_MEMBER &&
+           !conditions_with(front->availability.conditions, NO_DATA);
 }
 
 bool availability_is_joining(const struct front *front)
@@ -104,7 +105,9 @@ const char *availability_reason(const struct front *front)
         return "raftd is not running on this node";
     if (!upstream_is_up(front, UPSTREAM_STORAGED))
         return "storaged is not running on this node";
-    return front->availability.state.reason.text;
+    uint32_t without_data = conditions_with(front->availability.conditions, NO_DATA);
+    return without_data ? conditions_first(without_data)->text
+                        : front->availability.state.reason.text;
 }
 
 void availability_explain(const struct front *front, struct problem *problem)

@@ -1,17 +1,12 @@
 #include "httpd/backend/status/diversion.h"
 
 #include "common/logger.h"
-#include "httpd/backend/daemons/upstreams.h"
 #include "httpd/http/share.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
-static const struct reason no_raftd = {"raftd_down", "raftd is down or hangs on this node"},
-                           no_storaged = {"storaged_down",
-                                          "storaged is down or hangs on this node"},
-                           crashing = {"front_end_fails", "this front end crashes in a loop"};
+#define WITHOUT_RAFTD (IS(raftd_down) | IS(raftd_hangs))
 
 /* Requests wait for a daemon as long as HTTPD_RECONNECT_MS_MAX, and then begin to fail. */
 static uint64_t patience_ms(const struct front *front)
@@ -19,116 +14,122 @@ static uint64_t patience_ms(const struct front *front)
     return HTTPD_RECONNECT_MS_MAX + front->config->election_timeout_ms / 2;
 }
 
-/* Without raftd, nothing is known of the others except that they exist. */
-static const struct reason *find_trouble(const struct front *front)
+static bool is_outside(const struct front *front)
 {
-    const struct availability_reply *known = &front->availability;
-    if (!upstream_is_up(front, UPSTREAM_RAFTD))
-        return known->fitness.others == OTHERS_NONE ? NULL : &no_raftd;
-    if (known->fitness.others != OTHERS_MAY_SERVE)
-        return NULL;
-    if (!upstream_is_up(front, UPSTREAM_STORAGED))
-        return &no_storaged;
-    if (known->fitness.ailment.text[0])
-        return &known->fitness.ailment;
-    return known->state.reason.text[0] ? &known->state.reason : NULL;
+    uint8_t kind = front->availability.state.kind;
+    return kind != AVAILABILITY_MEMBER && kind != AVAILABILITY_UNKNOWN;
 }
 
-/* Returns whether the trouble has lasted. */
-static bool add_up(struct front *front, const struct reason *trouble)
+/* The conditions that count. Without raftd, nothing is known of the others except that they exist. */
+static uint32_t find_troubles(const struct front *front, uint32_t conditions)
 {
-    struct diversion *diversion = &front->diversion;
+    uint8_t others = front->availability.others;
+    if (conditions & IS(not_member))
+        return condition_if(is_outside(front), IS(not_member));
+    bool has_choice =
+        conditions & WITHOUT_RAFTD ? others != OTHERS_NONE : others == OTHERS_MAY_SERVE;
+    return condition_if(has_choice, conditions);
+}
+
+static void wake_at(struct front *front, uint64_t at_ms)
+{
+    struct loop_timer *timer = &front->diversion.timer;
+    if (!loop_timer_is_set(timer) || at_ms < timer->due_ms)
+        loop_again_at(front->loop, timer, at_ms);
+}
+
+/* Returns whether the troubles of this level have lasted. */
+static bool add_up(struct front *front, struct diversion_sum *sum, uint32_t troubles)
+{
     uint64_t now_ms = loop_now_ms(front->loop), patience = patience_ms(front);
-    if (diversion->has_trouble) {
-        diversion->trouble_ms += now_ms - diversion->seen_ms;
-        diversion->seen_ms = now_ms;
-    } else if (now_ms >= diversion->seen_ms + DIVERSION_HEAL_MS) {
-        diversion->trouble_ms = 0;
-    }
-    diversion->has_trouble = trouble != NULL;
-    if (trouble)
-        diversion->seen_ms = now_ms;
-    bool has_lasted = diversion->trouble_ms >= patience;
-    if (trouble && !has_lasted)
-        loop_again_at(front->loop, &diversion->timer, now_ms + patience - diversion->trouble_ms);
-    else if (!trouble && has_lasted)
-        loop_again_at(front->loop, &diversion->timer, diversion->seen_ms + DIVERSION_HEAL_MS);
+    if (sum->is_growing)
+        sum->ms += now_ms - sum->seen_ms;
+    else if (now_ms >= sum->seen_ms + DIVERSION_HEAL_MS)
+        *sum = (struct diversion_sum){0};
+    if (sum->is_growing || troubles)
+        sum->seen_ms = now_ms;
+    sum->is_growing = troubles != 0;
+    sum->must_heal = sum->must_heal || conditions_with(troubles, MAY_RECUR);
+    if (!troubles && !sum->must_heal)
+        sum->ms = 0;
+    bool has_lasted = sum->ms >= patience;
+    if (troubles && !has_lasted)
+        wake_at(front, now_ms + patience - sum->ms);
+    else if (!troubles && has_lasted)
+        wake_at(front, sum->seen_ms + DIVERSION_HEAL_MS);
     return has_lasted;
 }
 
-/* Whether this node has only been waiting for a leader, and now learns that the others have none either.
- * It must not keep clients away when the cluster comes back. */
-static bool shares_election(const struct front *front)
+/* raftd knows why there is no leader. */
+static void explain(struct front *front, const struct condition *cause)
 {
-    const struct availability_reply *known = &front->availability;
-    return known->fitness.others != OTHERS_MAY_SERVE && upstreams_are_up(front) &&
-           known->state.reason.text[0] && !known->fitness.ailment.text[0];
-}
-
-static void explain(struct reason *reason, const struct reason *trouble)
-{
-    memcpy(reason->code, trouble->code, sizeof(reason->code));
-    snprintf(reason->text, sizeof(reason->text), "clients are sent to other members: %.420s",
-             trouble->text);
+    const struct reason *known = &front->availability.state.reason;
+    bool is_known = cause->bit == IS(no_leader) && known->code[0];
+    reason_set(&front->diversion.reason, is_known ? known->code : cause->code,
+               "clients are sent to other members: %.420s", is_known ? known->text : cause->text);
 }
 
 /* No process of a crash loop lives long enough to lose its patience, so each begins without any. */
 static void inherit_crash_loop(struct front *front)
 {
-    struct diversion *diversion = &front->diversion;
-    if (!share_is_crash_loop() || front->availability.fitness.others != OTHERS_MAY_SERVE)
+    const struct condition *cause = conditions_first(IS(front_end_fails));
+    if (!share_is_crash_loop() || front->availability.others != OTHERS_MAY_SERVE)
         return;
-    diversion->trouble_ms = patience_ms(front);
-    diversion->seen_ms = loop_now_ms(front->loop);
-    explain(&diversion->reason, &crashing);
+    front->diversion.sums[cause->clients] =
+        (struct diversion_sum){patience_ms(front), loop_now_ms(front->loop), .must_heal = true};
+    explain(front, cause);
 }
 
-static void log_change(const struct reason *reason)
+static void set_level(struct front *front, enum clients level, uint32_t troubles)
 {
-    char quoted[sizeof(reason->text) + 64];
-    if (reason)
-        logger_warning("clients_sent_away", "code=%s reason=%s", reason->code,
-                       logger_quoted(quoted, sizeof(quoted), reason->text));
-    else
+    static const char *const names[CLIENTS_LEVELS] = {NULL, "steered", "reads_drained", "drained",
+                                                      "shut_out"};
+    struct diversion *diversion = &front->diversion;
+    char quoted[sizeof(diversion->reason.text) + 64];
+    if (level != CLIENTS_STAY && conditions_at(troubles, level))
+        explain(front, conditions_first(conditions_at(troubles, level)));
+    if (level > diversion->level)
+        logger_warning("clients_sent_away", "code=%s reason=%s clients=%s", diversion->reason.code,
+                       logger_quoted(quoted, sizeof(quoted), diversion->reason.text), names[level]);
+    else if (level == CLIENTS_STAY && diversion->level != CLIENTS_STAY && !is_outside(front))
         logger_info("clients_taken_back", "%s", "");
+    diversion->level = level;
+    server_set_diverting(&front->server, diversion_reason(front) != NULL,
+                         level == CLIENTS_SHUT_OUT);
 }
 
-bool diversion_at_turn_end(struct front *front)
+bool diversion_at_turn_end(struct front *front, uint32_t conditions)
 {
     struct diversion *diversion = &front->diversion;
-    const struct availability_state *state = &front->availability.state;
-    bool is_member = state->kind == AVAILABILITY_MEMBER, was_sick = diversion->is_sick;
-    const struct reason *trouble = is_member ? find_trouble(front) : diversion_reason(front);
-    bool has_begun = is_member && diversion->kind == AVAILABILITY_UNKNOWN;
-    if (state->kind != diversion->kind || (is_member && shares_election(front))) {
-        diversion->kind = state->kind;
-        diversion->trouble_ms = 0;
-        diversion->has_trouble = false;
-    }
-    if (has_begun)
+    uint8_t kind = front->availability.state.kind;
+    uint32_t troubles = find_troubles(front, conditions);
+    enum clients before = diversion->level, level = CLIENTS_STAY;
+    if (kind != diversion->kind)
+        memset(diversion->sums, 0, sizeof(diversion->sums));
+    if (kind == AVAILABILITY_MEMBER && diversion->kind == AVAILABILITY_UNKNOWN)
         inherit_crash_loop(front);
-    diversion->is_sick = add_up(front, trouble) && is_member;
-    if (trouble && is_member)
-        explain(&diversion->reason, trouble);
-    if (diversion->is_sick != was_sick && is_member)
-        log_change(diversion_reason(front));
-    server_set_diverting(&front->server, diversion_reason(front) != NULL);
-    return diversion->is_sick && !was_sick;
+    diversion->kind = kind;
+    for (unsigned each = CLIENTS_STEERED; each < CLIENTS_LEVELS; each++)
+        if (add_up(front, &diversion->sums[each], conditions_at(troubles, each)) &&
+            !is_outside(front))
+            level = each;
+    set_level(front, level, troubles);
+    return level >= CLIENTS_DRAINED && before < CLIENTS_DRAINED;
 }
 
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)
 {
-    const struct diversion *diversion = &front->diversion;
-    if (!diversion->has_trouble && !diversion->is_sick)
+    const struct diversion_sum *sum = &front->diversion.sums[CLIENTS_READS_DRAINED];
+    bool is_drained = front->diversion.level >= CLIENTS_READS_DRAINED;
+    if (!sum->is_growing && !is_drained)
         return ms;
-    uint64_t left_ms = patience_ms(front) - MIN(patience_ms(front), diversion->trouble_ms);
+    uint64_t left_ms = is_drained ? 0 : patience_ms(front) - MIN(patience_ms(front), sum->ms);
     return MIN(ms, left_ms + front->config->election_timeout_ms / 4);
 }
 
 const struct reason *diversion_reason(const struct front *front)
 {
-    const struct availability_state *state = &front->availability.state;
-    if (state->kind != AVAILABILITY_MEMBER && state->kind != AVAILABILITY_UNKNOWN)
-        return &state->reason;
-    return front->diversion.is_sick ? &front->diversion.reason : NULL;
+    if (is_outside(front))
+        return &front->availability.state.reason;
+    return front->diversion.level >= CLIENTS_READS_DRAINED ? &front->diversion.reason : NULL;
 }

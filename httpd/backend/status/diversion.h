@@ -1,24 +1,24 @@
-/* Decides whether this node sends its clients away, because it lastingly cannot serve what other members
- * can (invariant 28 in proto/README.md). Readiness, connections, streams and lock waiters all follow it.
+/* Applies the column `clients` of proto/status/conditions.def (invariant 28 in proto/README.md). Readiness,
+ * connections, streams and lock waiters all follow the level that is decided here.
  *
- * The rule names no reason codes, so a new one needs no decision here. A node that is not a member is
- * diverting. A member is in trouble while it lacks a daemon or a leader, or raftd reports an ailment,
- * provided that another member may serve (raftd/fitness.h):
+ * A node that is not a member is drained at once. For a member, conditions count only while another
+ * member may serve, and each level has this cycle:
  *
- *   SERVING --the trouble adds up to the patience--> DIVERTING --DIVERSION_HEAL_MS without any--> SERVING
+ *   OFF --its conditions add up to the patience--> ON --it has healed--> OFF
  *
- * The patience outlasts an election and the restart of a daemon. Only healing resets the sum, so a daemon
- * that crashes in a loop is noticed, and clients do not return between two crashes. */
+ * The patience outlasts an election and the restart of a daemon. A node has healed when the conditions end,
+ * or DIVERSION_HEAL_MS later if they may recur. So a daemon that crashes in a loop is noticed, and clients do
+ * not return between two crashes. */
 #pragma once
 
 #include "httpd/backend/front_state.h"
 
 #define DIVERSION_HEAL_MS 3000u
 
-/* Call before liveness_at_turn_end. Returns whether the node has just become sick. */
-bool diversion_at_turn_end(struct front *front);
-/* For how long a read may wait, instead of `ms`. In trouble, or outside the cluster, that is for the rest of
- * the patience, and from then on just long enough for a node that can still serve it. */
+/* Call before liveness_at_turn_end. Returns whether a member has just become drained. */
+bool diversion_at_turn_end(struct front *front, uint32_t conditions);
+/* For how long a read may wait, instead of `ms`. If reads are going to be drained, that is for the rest of
+ * the patience, and from then on just long enough for a node that can still serve them. */
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms);
-/* Why clients are sent away. NULL: they are not. */
+/* Why connections and watches are ended. NULL: they are not. */
 const struct reason *diversion_reason(const struct front *front);

@@ -27,6 +27,7 @@ static const struct {
 } rows[LIVENESS_FAULTS_COUNT] = {
     [LIVENESS_REMOVED] = {LIVENESS_PROBE_MS, 0, "this node was removed from its cluster"},
     [LIVENESS_JOINING] = {0, 0, "this node has not caught up with a cluster yet"},
+    [LIVENESS_NO_DATA] = {0, 0, sentence_state_differs},
     [LIVENESS_NO_STORAGED] = {LIVENESS_RESTART_MS, 0, "storaged is down or hangs on this node"},
     [LIVENESS_NO_RAFTD] = {LIVENESS_RESTART_MS, 0, "raftd is down or hangs on this node"},
     [LIVENESS_NOT_APPLYING] = {LIVENESS_RESTART_MS, 0, "this node does not apply committed writes"},
@@ -97,17 +98,17 @@ static bool counts(struct liveness *liveness, unsigned fault, bool is_present)
     return false;
 }
 
-void liveness_at_turn_end(struct liveness *liveness)
+void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
 {
     struct front *front = liveness->front;
     const struct availability_state *state = &front->availability.state;
-    bool has_raftd = upstream_is_up(front, UPSTREAM_RAFTD),
-         has_leader = has_raftd && !state->reason.text[0];
+    bool has_raftd = !(conditions & (IS(raftd_down) | IS(raftd_hangs))),
+         has_leader = has_raftd && !(conditions & (IS(no_leader) | IS(not_member)));
     const bool is_present[LIVENESS_FAULTS_COUNT] = {
         [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
         [LIVENESS_JOINING] = availability_is_joining(front),
-        [LIVENESS_NO_STORAGED] =
-            !upstream_is_up(front, UPSTREAM_STORAGED) || liveness->is_store_silent,
+        [LIVENESS_NO_DATA] = conditions_with(conditions, NO_DATA),
+        [LIVENESS_NO_STORAGED] = (conditions & IS(storaged_down)) || liveness->is_store_silent,
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,

@@ -14,6 +14,7 @@
 enum liveness_fault {
     LIVENESS_REMOVED,
     LIVENESS_JOINING, /* counts at once, because the node does not know yet who may read */
+    LIVENESS_NO_DATA,
     LIVENESS_NO_STORAGED,
     LIVENESS_NO_RAFTD,
     LIVENESS_NOT_APPLYING,
@@ -25,7 +26,7 @@ enum liveness_fault {
 
 struct liveness *liveness_new(struct front *front);
 void liveness_free(struct liveness *liveness);
-void liveness_at_turn_end(struct liveness *liveness);
+void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions);
 void liveness_add_stream(struct liveness *liveness);
 void liveness_remove_stream(struct liveness *liveness);
 

@@ -181,6 +181,8 @@ void duplex_end(struct duplex *duplex, const struct etcd_error *error)
 {
     if (duplex->has_ended)
         return;
+    if ((error == &etcd_stopped || error == &etcd_no_leader) && duplex->kind->on_dismissal)
+        duplex->kind->on_dismissal(duplex);
     duplex->has_ended = true;
     duplex->error = error;
     duplex->out.request->grpc_code = error ? error->code : ETCD_OK;
@@ -220,11 +222,14 @@ static void check_leader(struct duplex *duplex)
 static void check_member(struct duplex *duplex)
 {
     const struct liveness *liveness = duplex->front->liveness;
+    bool is_diverted = liveness_has(liveness, LIVENESS_DIVERTED);
+    bool is_useless = duplex->kind->is_forwarded
+                          ? is_diverted && duplex->front->diversion.level != CLIENTS_READS_DRAINED
+                          : is_diverted || liveness_has(liveness, LIVENESS_NOT_APPLYING);
     if (!duplex->kind->outlives_faults &&
-        (liveness_has(liveness, LIVENESS_REMOVED) || liveness_has(liveness, LIVENESS_JOINING) ||
-         liveness_has(liveness, LIVENESS_NO_STORAGED) ||
-         liveness_has(liveness, LIVENESS_NOT_APPLYING) ||
-         liveness_has(liveness, LIVENESS_DIVERTED)))
+        (is_useless || liveness_has(liveness, LIVENESS_REMOVED) ||
+         liveness_has(liveness, LIVENESS_JOINING) || liveness_has(liveness, LIVENESS_NO_DATA) ||
+         liveness_has(liveness, LIVENESS_NO_STORAGED)))
         duplex_end(duplex, &etcd_stopped);
 }
 

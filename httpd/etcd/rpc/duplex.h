@@ -14,6 +14,7 @@ struct duplex_kind {
     const struct schema *request, *response;
     bool needs_message;   /* the call fails if the client ends its side without one */
     bool outlives_faults; /* the call goes on if the node is removed or has no store */
+    bool is_forwarded;    /* the leader serves it, so it goes on while this node only lags */
     void (*on_message)(struct duplex *duplex, const void *message);
     /* Whether the last message has no answer yet. The next one waits for it. After the last answer, the
      * call ends if the client has ended its side. NULL: messages do not wait, and the call goes on. */
@@ -24,6 +25,8 @@ struct duplex_kind {
     void (*on_arrival)(struct duplex *duplex, size_t bytes);
     /* The client can receive more: sends what has happened in the meantime. May be NULL. */
     void (*on_space)(struct duplex *duplex);
+    /* This node ends the call, and the client may resume it elsewhere. May be NULL. */
+    void (*on_dismissal)(struct duplex *duplex);
     void (*free)(struct duplex *duplex); /* may be NULL */
 };
 

@@ -67,6 +67,7 @@ static void begin_message(struct etcd_watch *watch, uint64_t revision, uint64_t 
     buffer_append(&stream->suffix, into->bytes + gap.offset, into->length - gap.offset);
     into->length = gap.offset;
     watch->had_events = true;
+    watch->told = revision;
     if (revision > stream->delivered)
         stream->delivered = revision;
 }

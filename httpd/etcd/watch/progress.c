@@ -106,6 +106,20 @@ void progress_begin(struct watch_stream *stream)
                        on_notify_timer, stream);
 }
 
+/* Older Go clients resume at this revision instead of after it, so it must not be that of an event. */
+void progress_send_last(struct watch_stream *stream)
+{
+    struct etcd_watch *watch;
+    if (stream->long_revision.watch)
+        return;
+    TAILQ_FOREACH(watch, &stream->watches, link)
+    {
+        uint64_t reached = watcher_progress(&watch->watcher);
+        if (!watch->watcher.gone_oldest && reached > watch->told && reached >= watch->floor)
+            watch_stream_send(stream, reached, (struct etcd_watch_response){.watch_id = watch->id});
+    }
+}
+
 void progress_end(struct watch_stream *stream)
 {
     watcher_end(&stream->marker);

@@ -11,3 +11,5 @@ void progress_end(struct watch_stream *stream);
 void progress_request(struct watch_stream *stream);
 /* Sends what is due. To be called after events_send. */
 void progress_send(struct watch_stream *stream);
+/* Before this node ends the stream. A quiet watch would resume at its last event, which may be compacted. */
+void progress_send_last(struct watch_stream *stream);

@@ -13,6 +13,7 @@ struct etcd_watch {
     TAILQ_ENTRY(etcd_watch) link, news_link;
     uint64_t
         floor; /* no progress is below it: the requested start, or the revision at its creation */
+    uint64_t told;      /* the revision of its last event, or where it has started */
     uint64_t compacted; /* at its creation; the events of this revision have no prev_kv */
     bool has_news, wants_notice, wants_fragments, skips_puts, skips_deletes;
     bool had_events; /* since the last periodic notification */

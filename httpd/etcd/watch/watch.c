@@ -27,7 +27,7 @@ static void wake(void *context)
 }
 
 /* If there is no answer, storaged is being restarted or busy, and the requests wait. So they do
- * while the node may not know who may read (invariant 26). The feed learns the
+ * while the node may not know who may read (invariant 26), or has wrong data. The feed learns the
  * revision before it has the new watches, for which it is no step back, and again to make them idle. */
 static void on_revision(void *context, unsigned status, struct wire_reader *body)
 {
@@ -36,7 +36,8 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     struct watch_head head;
     struct message_list list;
     if (status || watch_ok_decode(body, &head, &list) || head.applied < stream->revision_min ||
-        availability_may_be_joining(front)) {
+        availability_may_be_joining(front) ||
+        conditions_with(front->availability.conditions, NO_DATA)) {
         loop_timer_set(front->loop, &stream->retry_timer,
                        loop_now_ms(front->loop) + REVISION_PAUSE_MS, wake, stream);
         return;
@@ -134,6 +135,7 @@ static void add_watch(struct watch_stream *stream, const struct etcd_watch_creat
     uint64_t start = create->start_revision < 0 ? 1 : (uint64_t)create->start_revision;
     watch->id = create->watch_id ? create->watch_id : choose_id(stream);
     watch->floor = start > stream->revision ? start : stream->revision;
+    watch->told = start ? start : stream->revision;
     watch->compacted = stream->compacted;
     watch->wants_notice = create->progress_notify;
     watch->wants_fragments = create->fragment;
@@ -199,6 +201,11 @@ static void on_space(struct duplex *duplex)
     progress_send(stream_of(duplex));
 }
 
+static void on_dismissal(struct duplex *duplex)
+{
+    progress_send_last(stream_of(duplex));
+}
+
 static void free_stream(struct duplex *duplex)
 {
     struct watch_stream *stream = stream_of(duplex);
@@ -218,6 +225,7 @@ void watch_serve(struct request *request)
                                             .on_message = on_message,
                                             .on_arrival = ask_revision,
                                             .on_space = on_space,
+                                            .on_dismissal = on_dismissal,
                                             .free = free_stream};
     struct watch_stream *stream =
         (struct watch_stream *)duplex_new(request, &kind, sizeof(*stream));

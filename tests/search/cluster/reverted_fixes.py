@@ -17,8 +17,8 @@ REVERTED = [
          "[LIVENESS_DIVERTED] = diversion_reason(front) && "
          '(!availability_is_joining(front) || strstr(state->reason.code, "repair")) &&'),
         ("httpd/etcd/watch/watch.c",
-         "availability_may_be_joining(front)) {",
-         'strstr(front->availability.state.reason.code, "repair")) {'),
+         "availability_may_be_joining(front) ||",
+         'strstr(front->availability.state.reason.code, "repair") ||'),
     ]),
     ("a lagging node denies valid tokens and rights", "602474ec", "responds with 40[13]", [
         ("httpd/backend/auth/access.c",
@@ -72,12 +72,10 @@ REVERTED = [
         ("httpd/etcd/lock/campaign.c", "(campaign->written || call->write.is_in_doubt))", "campaign->written)"),
     ]),
     ("a node that cannot serve keeps its clients", "02b5a80a", "stalls|stays ready", [
-        ("httpd/backend/status/diversion.c", "is_member ? find_trouble(front) :", "is_member ? NULL :"),
+        ("httpd/backend/status/diversion.c", "return condition_if(has_choice, conditions);", "return 0;"),
     ]),
     ("a leader with a slow disk does not hand over", "b47ff3a7", "does not serve", [
-        ("raftd/raftd.c",
-         "bool can_store = health == PROTO_STATUS_OK && !fitness_is_disk_late(raftd);",
-         "bool can_store = health == PROTO_STATUS_OK;"),
+        ("raftd/handover.c", "condition_if(pace->sync_ms >= late_ms &&", "condition_if(false &&"),
     ]),
     ("a damaged store is not repaired", "5812ea1f", "exits with 125|no other member", [
         ("storaged/serve/damage.c", "return file_is_present(DATADIR_REPLICATED_PATH);", "return false;"),

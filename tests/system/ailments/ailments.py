@@ -17,7 +17,6 @@ from system.damage import files
 
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 LOG_MEGABYTES = 60  # more than two segments of the log and the reserve of a node
-STATE_HASH = 96  # its offset in a meta page
 
 
 # ---- disks ----
@@ -144,10 +143,7 @@ def diverged(scene):
     """A bug is simulated by a changed hash in the store."""
     node = scene.patient
     node.stop()
-    data = files.read_from_disk(files.store_of(node))
-    number, = files.pages_by_kind(data)["meta"]
-    page = files.flipped(files.page_of(data, number), 8 * STATE_HASH)
-    files.write_to_disk(files.store_of(node), number, files.with_checksum(page))
+    files.flip_state_hash(node)
     scene.revive()
     yield
     scene.wipe()
@@ -257,13 +253,15 @@ WITHOUT_ROW = {
         seed_needs_certificate seed_has_other_ca seed_tls_fails seeds_need_token join_failed join_refused
         data_aside""",
     "the node has no other member to send its clients to": "founding seed_is_rival still_a_member",
-    "it concerns the whole cluster, so no node is better": "quorum_without_data awaits_token awaits_upgrade",
+    "it concerns the whole cluster, so no node is better":
+        "quorum_without_data awaits_token awaits_upgrade state_disputed",
     "it ends by itself": "shutting_down",
     "the node serves as usual": "certificate_expires client_certificate_expires",
     "it is another sentence for the state of a row without a leader": "election no_leader awaits_leader",
     "it is another sentence for the state of storaged_frozen": "awaits_storaged leader_without_storaged",
     "it is another sentence for the state of emptied": "learning",
     "it is another sentence for the state of removed": "removed_until_listed",
+    "it precedes the state of repairing": "credentials_outdated",
     "it is the error of one request":
         """cluster_without_leader needs_https needs_http certificate_refused not_listed node_unreachable key_rejected
         unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy""",

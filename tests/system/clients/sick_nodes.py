@@ -16,6 +16,7 @@ import grpc
 
 from support.lib.cluster import Cluster
 from support.lib.etcd_clients import Grpc
+from support.lib.etcd_messages import TYPES
 from support.lib.http_client import request
 from support.lib.node import Node, output_of
 from support.lib.process import Process, frozen
@@ -98,6 +99,52 @@ class Daemons(Base):
         self.assertEqual(watch.output().split(), "PUT k old PUT k meanwhile PUT k new".split())
         self.assertEqual(diversions(self.node), 1)
 
+    def launch(self, *words: str) -> None:
+        output_of(f"{BUILD}/conure-launch", f"--data-dir={self.node.data}", *words)
+
+    def test_grpc_clients_stay_away_without_raftd(self) -> None:
+        """As after a dead disk. These clients would not retry a refused request."""
+        self.launch("stop", "raftd")
+        self.node.wait_until("all front ends shut out", lambda: self.node.output().count("clients=shut_out")
+                             == sum(name.endswith(("httpd", "etcdd")) for name in self.node.pids().values()))
+        large = TYPES["PutRequest"](key=b"large", value=bytes(300_000)).SerializeToString()
+        for policy in "pick_first", "round_robin":
+            options = [("grpc.lb_policy_name", policy), *Grpc.OPTIONS]
+            with grpc.insecure_channel(f"ipv4:{self.node.etcd},{self.leader.etcd}", options) as channel:
+                for _ in range(4):
+                    channel.unary_unary("/etcdserverpb.KV/Put")(large, timeout=PATIENCE_S)
+                    with self.assertRaisesRegex(grpc.RpcError, "failed to connect"):
+                        Grpc(self.node.etcd).call("Status")
+        self.assertEqual(self.node.ask("GET", "/kv/k?stale=true"), "old")
+        self.assertEqual(request(self.node.etcd, "GET /metrics")[0], 200)
+        self.launch("start", "raftd")
+        self.assertEqual(output_of(*etcdctl([self.node], "get", "k")), "k\nold")
+
+    def test_quiet_watches_learn_their_revision_before_they_end(self) -> None:
+        """The watch of `busy` gets no progress, or an old Go client would see its last event twice."""
+        for ending in [("restart", "etcdd"), ("restart", "httpd")], [("stop", "storaged")]:
+            self.node.wait_until_ready()
+            client = Grpc(self.node.etcd)
+            creates = [TYPES["WatchRequest"](create_request={"key": key}).SerializeToString()
+                       for key in (b"k", b"busy")]
+            watch = client.channel.stream_stream("/etcdserverpb.Watch/Watch", None, TYPES["WatchResponse"].FromString)
+            responses = watch(iter(creates), **client.options)
+            self.assertTrue(next(responses).created and next(responses).created)
+            events = self.enterContext(self.node.open("/watch?key=k"))
+            self.leader.put("busy", "1")
+            self.assertEqual(next(responses).watch_id, 1)
+            revision = self.leader.put("busy", "2")
+            self.assertEqual(next(responses).events[0].kv.mod_revision, revision)
+            for words in ending:
+                self.launch(*words)
+            last = next(responses)
+            self.assertEqual((last.watch_id, len(last.events)), (0, 0))
+            self.assertGreaterEqual(last.header.revision, revision)
+            with self.assertRaisesRegex(grpc.RpcError, "server stopped"):
+                for later in responses:  # after an election
+                    self.assertGreater(later.header.revision, revision)
+            self.assertGreaterEqual(int(events.read().rpartition(b"id: ")[2].split()[0]), revision)
+
     def test_quorum_loss(self) -> None:
         """Silent members may be behind a partition. Members that refuse connections are down."""
         before = len(self.node.output())
@@ -148,6 +195,9 @@ class Disks(Base):
         wait_until_diverting(self.node)
         self.check_not_ready(self.node)
         self.assertIn(self.node.etcd, output_of(*etcdctl([self.node], "endpoint", "status")))
+        only_client = Grpc(self.node.etcd)
+        only_client.call("Put", key=b"leased", lease=only_client.call("LeaseGrant", TTL=600).ID)
+        self.assertEqual(only_client.call("Range", key=b"leased").count, 1)
 
         self.fill(self.other)
         self.fill(self.leader)

@@ -7,7 +7,7 @@ import struct
 PAGE = 4096
 BRANCH, LEAF = 2, 3
 ROOTS = {"keys": 48, "system": 4048, "history": 4068}  # offsets in the meta page (storaged/tree/README.md)
-FREE_MAP = 112
+STATE_HASH, FREE_MAP = 96, 112
 
 
 def store_of(node):
@@ -98,6 +98,14 @@ def pages_by_kind(data):
     if number_at(meta, FREE_MAP):
         found["free map"] = [number_at(meta, FREE_MAP)]
     return found
+
+
+def flip_state_hash(node):
+    """Of a stopped node, as if a bug had changed its data. The hash is a sum, so later writes keep only a
+    change of the highest bit."""
+    data = read_from_disk(store_of(node))
+    number, = pages_by_kind(data)["meta"]
+    write_to_disk(store_of(node), number, with_checksum(flipped(page_of(data, number), 8 * STATE_HASH + 127)))
 
 
 def pages_of_records(data):

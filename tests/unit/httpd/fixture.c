@@ -238,8 +238,14 @@ static void on_availability(struct fixture *fixture, struct bus_request *request
 
 void fixture_set_leader(struct fixture *fixture, bool has_leader)
 {
-    fixture->availability.version++;
     strcpy(fixture->availability.state.reason.text, has_leader ? "" : "there is no leader");
+    fixture_set_conditions(fixture, condition_if(!has_leader, IS(no_leader)));
+}
+
+void fixture_set_conditions(struct fixture *fixture, uint32_t conditions)
+{
+    fixture->availability.version++;
+    fixture->availability.conditions = conditions;
     answer_availability(fixture);
 }
 

@@ -109,6 +109,7 @@ void fixture_close(struct fixture *fixture);
 void fixture_set_tokens(struct fixture *fixture, const struct token *tokens, unsigned count);
 /* Makes raftd say whether there is a leader. */
 void fixture_set_leader(struct fixture *fixture, bool has_leader);
+void fixture_set_conditions(struct fixture *fixture, uint32_t conditions);
 /* Makes raftd say which MESSAGES_VERSION the members need, and waits until the front end knows it. */
 void fixture_require_version(struct fixture *fixture, uint16_t version);
 /* Ends raftd, and starts it again. */

@@ -1,23 +1,14 @@
 /* The rule that sends clients away (invariant 28), alone, with a clock that the test moves. */
 #include "tests/unit/unit.h"
 
-#include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/status/diversion.h"
 #include "httpd/http/share.h"
 
-#include <string.h>
-
 #define PATIENCE_MS 2500u
-
-static const char *const codes[] = {
-#define REASON(name, advice, sentence) reason_##name,
-#include "proto/contracts/reasons.def"
-#undef REASON
-};
 
 static const struct config config = {.election_timeout_ms = 1000};
 static struct front front;
-static bool is_down[UPSTREAMS_COUNT];
+static uint32_t conditions;
 static bool is_crash_loop;
 static uint64_t now_ms, due_ms;
 
@@ -33,17 +24,7 @@ __typeof__(loop_again_at) __wrap_loop_again_at;
 void __wrap_loop_again_at(struct loop *loop, struct loop_timer *timer, uint64_t at_ms)
 {
     ck_assert_uint_gt(at_ms, now_ms);
-    due_ms = at_ms;
-}
-
-bool upstream_is_up(const struct front *which, enum upstream_peer peer)
-{
-    return !is_down[peer];
-}
-
-bool upstreams_are_up(const struct front *which)
-{
-    return !is_down[UPSTREAM_RAFTD] && !is_down[UPSTREAM_STORAGED];
+    due_ms = due_ms > now_ms && due_ms < at_ms ? due_ms : at_ms;
 }
 
 bool share_is_crash_loop(void)
@@ -51,8 +32,9 @@ bool share_is_crash_loop(void)
     return is_crash_loop;
 }
 
-void server_set_diverting(struct server *server, bool is_diverting)
+void server_set_diverting(struct server *server, bool is_diverting, bool shuts_out)
 {
+    server->shuts_out = shuts_out;
     server->is_diverting = is_diverting;
 }
 
@@ -62,8 +44,8 @@ static void begin(enum availability_others others)
 {
     front = (struct front){.config = &config};
     front.availability.state.kind = AVAILABILITY_MEMBER;
-    front.availability.fitness.others = others;
-    memset(is_down, 0, sizeof(is_down));
+    front.availability.others = others;
+    conditions = 0;
     now_ms = 1000000;
     due_ms = 0;
 }
@@ -72,40 +54,67 @@ static void begin(enum availability_others others)
 static bool diverts_after(uint64_t ms)
 {
     uint64_t end_ms = now_ms + ms;
-    diversion_at_turn_end(&front);
+    diversion_at_turn_end(&front, conditions);
     while (due_ms > now_ms && due_ms <= end_ms) {
         now_ms = due_ms;
-        diversion_at_turn_end(&front);
+        diversion_at_turn_end(&front, conditions);
     }
     now_ms = end_ms;
     return front.server.is_diverting;
 }
 
-static void set(struct reason *reason, const char *code)
+static enum clients level_after(uint64_t ms)
 {
-    strcpy(reason->code, code);
-    strcpy(reason->text, code);
+    bool diverts = diverts_after(ms);
+    ck_assert(diverts == (front.diversion.level >= CLIENTS_READS_DRAINED));
+    ck_assert(front.server.shuts_out == (front.diversion.level == CLIENTS_SHUT_OUT));
+    return front.diversion.level;
 }
 
 /* ---- tests ---- */
 
-START_TEST(test_each_reason_diverts_if_it_lasts_and_others_may_serve)
+START_TEST(test_each_condition_has_its_level_if_it_lasts_and_others_may_serve)
 {
-    struct reason *const places[] = {&front.availability.state.reason,
-                                     &front.availability.fitness.ailment};
-    for (unsigned i = 0; i < 2 * sizeof(codes) / sizeof(*codes); i++) {
+    uint32_t left = ~IS(not_member);
+    for (const struct condition *each; (each = conditions_first(left)); left &= ~each->bit) {
         begin(OTHERS_NONE);
-        set(places[i % 2], codes[i / 2]);
-        ck_assert(!diverts_after(60000));
-        front.availability.fitness.others = OTHERS_UNABLE;
-        ck_assert(!diverts_after(60000));
-        front.availability.fitness.others = OTHERS_MAY_SERVE;
+        conditions = each->bit;
+        ck_assert_uint_eq(level_after(60000), CLIENTS_STAY);
+        front.availability.others = OTHERS_UNABLE;
+        if (!(conditions & (IS(raftd_down) | IS(raftd_hangs))))
+            ck_assert_uint_eq(level_after(60000), CLIENTS_STAY);
+        front.availability.others = OTHERS_MAY_SERVE;
+        ck_assert_uint_eq(level_after(PATIENCE_MS - 1), CLIENTS_STAY);
+        ck_assert_uint_eq(level_after(1), each->clients);
+        ck_assert_str_eq(front.diversion.reason.code, each->clients ? each->code : "");
+        conditions = 0;
+        if (each->effects & MAY_RECUR)
+            ck_assert_uint_eq(level_after(DIVERSION_HEAL_MS - 1), each->clients);
+        ck_assert_uint_eq(level_after(1), CLIENTS_STAY);
+    }
+}
+END_TEST
+
+START_TEST(test_slow_node_has_the_whole_patience_for_a_restart_or_an_election)
+{
+    begin(OTHERS_MAY_SERVE);
+    conditions = IS(disk_slow) | IS(disk_full);
+    ck_assert_uint_eq(level_after(60000), CLIENTS_STEERED);
+    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 9000);
+    conditions |= IS(raftd_down) | IS(no_leader);
+    ck_assert_uint_eq(level_after(PATIENCE_MS - 1), CLIENTS_STEERED);
+    ck_assert_uint_eq(level_after(1), CLIENTS_SHUT_OUT);
+}
+END_TEST
+
+START_TEST(test_daemon_that_responds_slowly_keeps_its_clients)
+{
+    begin(OTHERS_MAY_SERVE);
+    for (unsigned i = 0; i < 10; i++) {
+        conditions = i % 2 ? IS(raftd_hangs) : IS(storaged_hangs);
         ck_assert(!diverts_after(PATIENCE_MS - 1));
-        ck_assert(diverts_after(1));
-        set(places[i % 2], "");
-        ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
-        ck_assert_str_eq(diversion_reason(&front)->code, codes[i / 2]);
-        ck_assert(!diverts_after(1));
+        conditions = 0;
+        ck_assert(!diverts_after(0));
     }
 }
 END_TEST
@@ -115,10 +124,12 @@ START_TEST(test_node_diverts_for_as_long_as_it_is_no_member)
     for (unsigned kind = 0; kind <= AVAILABILITY_KIND_MAX; kind++) {
         begin(OTHERS_NONE);
         front.availability.state.kind = (uint8_t)kind;
+        conditions = condition_if(kind != AVAILABILITY_MEMBER, IS(not_member));
         ck_assert(diverts_after(0) ==
                   (kind != AVAILABILITY_MEMBER && kind != AVAILABILITY_UNKNOWN));
         (void)diverts_after(60000);
         front.availability.state.kind = AVAILABILITY_MEMBER;
+        conditions = 0;
         ck_assert(!diverts_after(0));
     }
 }
@@ -129,15 +140,15 @@ START_TEST(test_restarts_do_not_divert_but_a_crash_loop_does)
     for (unsigned peer = 0; peer < UPSTREAMS_COUNT; peer++) {
         begin(OTHERS_MAY_SERVE);
         for (unsigned restart = 0; restart < 5; restart++) {
-            is_down[peer] = true;
+            conditions = peer == UPSTREAM_RAFTD ? IS(raftd_down) : IS(storaged_down);
             ck_assert(!diverts_after(PATIENCE_MS - 1));
-            is_down[peer] = false;
+            conditions = 0;
             ck_assert(!diverts_after(DIVERSION_HEAL_MS));
         }
         for (unsigned crash = 1; crash <= 20; crash++) {
-            is_down[peer] = true;
+            conditions = peer == UPSTREAM_RAFTD ? IS(raftd_down) : IS(storaged_down);
             ck_assert(diverts_after(PATIENCE_MS / 5) == (crash >= 5));
-            is_down[peer] = false;
+            conditions = 0;
             ck_assert(diverts_after(DIVERSION_HEAL_MS - 1) == (crash >= 5));
         }
         ck_assert(!diverts_after(1));
@@ -149,7 +160,7 @@ START_TEST(test_node_without_raftd_diverts_unless_it_is_alone)
 {
     for (unsigned others = OTHERS_NONE; others <= OTHERS_MAY_SERVE; others++) {
         begin((enum availability_others)others);
-        is_down[UPSTREAM_RAFTD] = true;
+        conditions = IS(raftd_down);
         ck_assert(diverts_after(PATIENCE_MS) == (others != OTHERS_NONE));
     }
 }
@@ -158,9 +169,9 @@ END_TEST
 START_TEST(test_end_of_a_quorum_loss_needs_no_healing)
 {
     begin(OTHERS_MAY_SERVE);
-    set(&front.availability.state.reason, reason_quorum_unreachable);
+    conditions = IS(no_leader);
     ck_assert(diverts_after(60000));
-    front.availability.fitness.others = OTHERS_UNABLE;
+    front.availability.others = OTHERS_UNABLE;
     ck_assert(!diverts_after(0));
 }
 END_TEST
@@ -168,10 +179,10 @@ END_TEST
 START_TEST(test_sick_node_diverts_during_an_election_but_not_if_all_are_sick)
 {
     begin(OTHERS_MAY_SERVE);
-    set(&front.availability.fitness.ailment, reason_store_unhealthy);
+    conditions = IS(disk_stalled);
     ck_assert(diverts_after(PATIENCE_MS));
-    set(&front.availability.state.reason, reason_election);
-    front.availability.fitness.others = OTHERS_UNABLE;
+    conditions |= IS(no_leader);
+    front.availability.others = OTHERS_UNABLE;
     ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
     ck_assert(!diverts_after(1));
 }
@@ -181,13 +192,14 @@ START_TEST(test_reads_do_not_outwait_the_patience)
 {
     begin(OTHERS_MAY_SERVE);
     ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 9000);
-    set(&front.availability.fitness.ailment, reason_lagging);
+    conditions = IS(lagging);
     ck_assert(!diverts_after(0));
     ck_assert_uint_eq(diversion_wait_ms(&front, 9000), PATIENCE_MS + 250);
     ck_assert_uint_eq(diversion_wait_ms(&front, 100), 100);
     ck_assert(diverts_after(PATIENCE_MS));
     ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 250);
     front.availability.state.kind = AVAILABILITY_LEARNING;
+    conditions = IS(not_member);
     ck_assert(diverts_after(0));
     ck_assert_uint_eq(diversion_wait_ms(&front, 9000), PATIENCE_MS + 250);
     ck_assert(diverts_after(PATIENCE_MS));
@@ -212,7 +224,9 @@ END_TEST
 
 UNIT_MAIN("diversion", test_diversion_of_a_front_end_that_crashes_in_a_loop,
           test_reads_do_not_outwait_the_patience,
-          test_each_reason_diverts_if_it_lasts_and_others_may_serve,
+          test_each_condition_has_its_level_if_it_lasts_and_others_may_serve,
+          test_slow_node_has_the_whole_patience_for_a_restart_or_an_election,
+          test_daemon_that_responds_slowly_keeps_its_clients,
           test_node_diverts_for_as_long_as_it_is_no_member,
           test_restarts_do_not_divert_but_a_crash_loop_does,
           test_node_without_raftd_diverts_unless_it_is_alone,

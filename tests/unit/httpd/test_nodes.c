@@ -49,7 +49,7 @@ static void setup(void)
 static void render(size_t count)
 {
     struct buffer text = {0};
-    nodes_render(&text, BEGIN_MS + 60000, &raft, samples, count);
+    nodes_render(&text, &(struct nodes_head){BEGIN_MS + 60000}, &raft, samples, count);
     buffer_append(&text, "", 1);
     cJSON_Delete(answer);
     answer = cJSON_Parse((const char *)text.bytes);

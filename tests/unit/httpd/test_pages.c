@@ -56,14 +56,14 @@ static const char *string_of(const cJSON *object, const char *name)
 START_TEST(test_pages_status_of_a_leader)
 {
     fill_status();
-    cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
+    cJSON *object = parse(pages_render_status(&node, &config, NULL, true, 0));
     ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(object, "is_leader")));
     ck_assert_str_eq(string_of(object, "leader"), "127.0.0.1:7001");
     ck_assert_str_eq(string_of(object, "leader_url"), "http://127.0.0.1:8081");
     ck_assert_str_eq(string_of(object, "node_id"), "node1");
     ck_assert_str_eq(string_of(object, "state_hash"), "ab000000000000000000000000000000");
     cJSON_Delete(object);
-    char *text = pages_render_status(&node, &config, NULL, true);
+    char *text = pages_render_status(&node, &config, NULL, true, 0);
     ck_assert_ptr_nonnull(strstr(text, "\"commit_index\":18446744073709551615")); /* no rounding */
     free(text);
 }
@@ -73,7 +73,7 @@ START_TEST(test_pages_status_without_daemons_names_no_leader)
 {
     fill_status(); /* the earlier answers must not appear */
     node.raftd_up = node.storaged_up = false;
-    cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
+    cJSON *object = parse(pages_render_status(&node, &config, NULL, true, 0));
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(object, "is_leader")));
     ck_assert_str_eq(string_of(object, "leader"), "");
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(object, "raftd_up")));
@@ -108,7 +108,7 @@ START_TEST(test_pages_status_has_former_fields)
         node.raft.is_empty = rows[i].is_empty;
         node.raft.servers_count = rows[i].members;
         config.seeds_count = rows[i].has_seeds;
-        cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
+        cJSON *object = parse(pages_render_status(&node, &config, NULL, true, 0));
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "settled")), rows[i].settled);
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "seeks")), rows[i].seeks);
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "founds")), rows[i].founds);
@@ -200,7 +200,7 @@ START_TEST(test_pages_status_shows_the_busiest_prefixes)
     struct bytes name = {(const uint8_t *)"cert:\"", 6}, key = {(const uint8_t *)"\xff/a", 3};
     fill_status();
     busy_count(&busy, &in6addr_loopback, name, &key, &(struct busy_load){50, 5, 100, 5120});
-    char *text = pages_render_status(&node, &config, &busy, true);
+    char *text = pages_render_status(&node, &config, &busy, true, 0);
 #define ROW                                                                                        \
     "\"prefix_base64\":\"/y8=\",\"reads_per_second\":10.0,\"writes_per_second\":1.0,"              \
     "\"bytes_per_second\":1024,\"work_per_second\":32.0}]"
@@ -216,7 +216,7 @@ START_TEST(test_pages_unknown_state_has_a_name)
 {
     fill_status();
     node.raft.state = 200;
-    cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
+    cJSON *object = parse(pages_render_status(&node, &config, NULL, true, 0));
     ck_assert_str_eq(string_of(object, "state"), "unknown");
     cJSON_Delete(object);
 }

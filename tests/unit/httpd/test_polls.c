@@ -48,6 +48,9 @@ START_TEST(test_refused_tokens_admit_nobody_and_are_asked_for_after_a_pause)
     ck_assert_int_eq(status_of("GET /kv/a?stale=true"), 503);
     ck_assert_int_eq(status_of("GET /tokens"), 503);
     ck_assert_int_eq(status_of("GET /openapi.json"), 200);
+    struct fixture_answer ready = fixture_do(&fixture, "GET /readyz?verbose&codes", NULL, NULL);
+    ck_assert_ptr_nonnull(strstr(ready.body, "[-] accepting_requests credentials_outdated:"));
+    fixture_answer_free(&ready);
     fixture.refuses_tokens = false;
     UNTIL(!access_is_outdated(&fixture.front));
     ck_assert_uint_ge(clock_monotonic_ms() - began_ms, HTTPD_POLL_PAUSE_MS);

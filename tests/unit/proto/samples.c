@@ -189,10 +189,14 @@ const struct sample samples[] = {
      HEAD(availability_reply, {.version = 4,
                                .state = {AVAILABILITY_WAITING, {"code", "why"}, .has_doubt = true},
                                .proofs = {32, "hash of a proof"},
-                               .fitness = {{"ill", "how"}, OTHERS_MAY_SERVE}}),
+                               .ailment = {"ill", "how"},
+                               .others = OTHERS_MAY_SERVE,
+                               .conditions = IS(disk_full)}),
      NULL, 0,
      "040000000000000001030000007768792000000068617368206f6620612070726f6f66000000000000000000"
-     "000000000000000004000000636f64650103000000696c6c03000000686f7702"},
+     "000000000000000004000000636f64650103000000696c6c03000000686f7702",
+     "040000000000000001030000007768792000000068617368206f6620612070726f6f66000000000000000000"
+     "000000000000000004000000636f64650103000000696c6c03000000686f770200040000"},
     {PROTO_LEASE, HEAD(lease_request, {.action = LEASE_RENEW, .id = 1024}), NULL, 0,
      "010004000000000000000000000000000000000000"},
     {PROTO_LEASE_OK, HEAD(lease_reply, {.ttl_ms = 5000, .remaining_ms = 4000, .keys_count = 2}),
@@ -368,6 +372,10 @@ const struct sample samples[] = {
      NULL, 0,
      "00000100000000000000aa0000000000000000000000000000000200000000000000000000000000000000"
      "000000000000bb"},
+    {PROTO_REPORT, HEAD(peer_state, {0, 1, {0xaa}, 2, {[15] = 0xbb}, IS(state_differs), 3}), NULL,
+     0,
+     "00000100000000000000aa0000000000000000000000000000000200000000000000000000000000000000"
+     "000000000000bb400000000300000000000000"},
     {PROTO_DIVERGED, NUMBER(9), NULL, 0, "0900000000000000"},
     {PROTO_REMOVED, HEAD(peer_removed, {2, 9}), NULL, 0, "02000000000000000900000000000000"},
     {PROTO_FORWARD, HEAD(peer_forward, {PROTO_REMOVE, 3, TEXT("\2\0\0\0n2")}), NULL, 0,
@@ -544,8 +552,13 @@ const struct sample samples[] = {
     {PROTO_MEMBER_LOAD, NULL, NULL, 0, ""},
     {PROTO_MEMBER_LOAD_OK, HEAD(load_report, {TEXT("{}")}), NULL, 0, "020000007b7d"},
     {PROTO_NODES, NUMBER(1000), NULL, 0, "e803000000000000"},
-    {PROTO_NODES_OK, HEAD(nodes_head, {.time_ms = 1001, .status = TEXT_AT("s"), .status_bytes = 1}),
-     RECORDS(node_sample, {NODE_SAMPLE}), "e903000000000000010000007301000000" NODE_SAMPLE_GOLDEN},
+    {PROTO_NODES_OK,
+     HEAD(nodes_head,
+          {.time_ms = 1001, .status = TEXT_AT("s"), .status_bytes = 1, .conditions = {2}}),
+     RECORDS(node_sample, {NODE_SAMPLE}), "e903000000000000010000007301000000" NODE_SAMPLE_GOLDEN,
+     "e9030000000000000100000073"
+     "0200000000000000000000000000000000000000000000000000000000000000"
+     "000000000000000000000000000000000000000000000000000000000000000001000000" NODE_SAMPLE_GOLDEN},
     {PROTO_EVALUATE, HEAD(evaluate, {1, 2, TEXT_AT("c"), 1, true}), NULL, 0,
      "010000000000000002000000010000006301"},
     {PROTO_EVALUATED, HEAD(eval_result, {3, 2, true, 4, 5}),

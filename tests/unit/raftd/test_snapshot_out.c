@@ -284,7 +284,9 @@ static void begin(unsigned chunks, size_t chunk_bytes)
         world.chunk_bytes[i] = chunk_bytes;
     ck_assert_int_eq(loop_new(&loop), 0);
     loop_turn(loop, 0);
-    out = snapshot_out_new(&(struct snapshot_out_options){.loop = loop, .feed = (void *)1});
+    static const uint32_t conditions;
+    out = snapshot_out_new(
+        &(struct snapshot_out_options){.loop = loop, .feed = (void *)1, .conditions = &conditions});
 }
 
 static void end(void)
@@ -417,7 +419,7 @@ START_TEST(test_snapshot_out_sends_nothing_after_it_was_stopped)
                 answer(place);
         }
         bool was_through = world.sent_ok;
-        snapshot_out_stop_all(out);
+        snapshot_out_stop_all(out, "test");
         world.failed = true; /* there must be no further call to the member */
         ck_assert(!snapshot_out_is_sending(out, MEMBER));
         if (after % 3)

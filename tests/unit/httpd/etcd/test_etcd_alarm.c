@@ -111,7 +111,8 @@ END_TEST
 START_TEST(test_etcd_health_of_a_full_disk)
 {
     static const char good[] = "{\"health\":\"true\"}", bad[] = "{\"health\":\"false\"}";
-    static const struct raft_status raft = {.state = RAFT_STATE_LEADER};
+    static const struct raft_status raft = {
+        .state = RAFT_STATE_LEADER, .leader.id = "a", .availability.kind = AVAILABILITY_MEMBER};
     open_fixture();
     fixture.raft_status = &raft;
     ck_assert(has("GET /health", NULL, 200, good));

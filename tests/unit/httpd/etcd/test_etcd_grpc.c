@@ -410,16 +410,64 @@ static void play_stuck_storaged(struct fixture *which, struct bus_request *reque
     bus_reply(&request->route, PROTO_STORE_STATUS_OK, &which->reply);
 }
 
-START_TEST(test_streams_end_if_nothing_is_applied)
+static void expect_renewal(struct http2_call *keep_alive)
+{
+    keep_alive->answer.length = 0;
+    http2_call_send(keep_alive, LEASE.bytes, LEASE.length, false);
+    HTTP2_WAIT_FOR(&client, keep_alive->answer.length || keep_alive->has_ended);
+    ck_assert(!keep_alive->has_ended);
+}
+
+START_TEST(test_only_watches_end_if_nothing_is_applied)
 {
     static const struct raft_status ahead = {.state = RAFT_STATE_FOLLOWER, .commit_index = 2};
-    begin_wait(0, "");
+    struct http2_call keep_alive;
+    begin_wait(1, "");
+    http2_call_open(&keep_alive, &client, STREAM, NULL);
     fixture.raft_status = &ahead;
     fixture.on_storaged = play_stuck_storaged;
     fixture.plays_store_status = true;
     hurry_until_ended();
     expect_trailer("etcdserver: server stopped");
+    expect_renewal(&keep_alive);
     end();
+    http2_call_free(&keep_alive);
+}
+END_TEST
+
+START_TEST(test_stalled_disk_ends_only_what_needs_the_local_store)
+{
+    const struct {
+        const char *path;
+        struct bytes body;
+        bool is_served;
+    } rows[] = {
+        {"/etcdserverpb.KV/Put", NAME, true},
+        {"/etcdserverpb.KV/Range", NAME, false},
+        {"/etcdserverpb.KV/Txn", BYTES("\0\0\0\0\7\22\5\22\3\12\1n"), true},  /* a put */
+        {"/etcdserverpb.KV/Txn", BYTES("\0\0\0\0\7\22\5\12\3\12\1n"), false}, /* a range */
+        {STREAM, LEASE, true},
+    };
+    struct http2_call keep_alive;
+    begin_wait(1, "");
+    http2_call_open(&keep_alive, &client, STREAM, NULL);
+    expect_renewal(&keep_alive);
+    fixture.availability.others = OTHERS_MAY_SERVE;
+    fixture_set_conditions(&fixture, IS(disk_slow) | IS(disk_stalled));
+    hurry_until_ended();
+    expect_renewal(&keep_alive);
+    for (unsigned i = 0; i < COUNT(rows); i++) {
+        http2_client_close(&client);
+        http2_client_open(&client, &fixture, 0);
+        unsigned calls = fixture.calls;
+        send_call(rows[i].path, "", rows[i].body, true);
+        HTTP2_WAIT_FOR(&client, call.has_ended);
+        ck_assert_msg(rows[i].is_served ? call.has_head && fixture.calls > calls
+                                        : call.code == NGHTTP2_REFUSED_STREAM,
+                      "row %u", i);
+    }
+    end();
+    http2_call_free(&keep_alive);
 }
 END_TEST
 
@@ -542,6 +590,8 @@ UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
           test_grpc_deadline_is_counted_from_the_head, test_waits_end_at_the_deadline,
           test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
           test_waits_end_without_access, test_streams_end_without_a_leader,
-          test_streams_end_if_nothing_is_applied, test_streams_have_no_leader_without_raftd,
-          test_renewal_does_not_wait_for_a_hung_raftd, test_streams_end_on_a_removed_node,
-          test_health_check_needs_no_token_and_no_leader, test_health_watch_sends_each_change)
+          test_only_watches_end_if_nothing_is_applied,
+          test_stalled_disk_ends_only_what_needs_the_local_store,
+          test_streams_have_no_leader_without_raftd, test_renewal_does_not_wait_for_a_hung_raftd,
+          test_streams_end_on_a_removed_node, test_health_check_needs_no_token_and_no_leader,
+          test_health_watch_sends_each_change)

@@ -69,6 +69,23 @@ static void expect_only_failure(const char *check)
     expect("GET /livez", 200, "ok\n");
 }
 
+static void set_conditions(uint32_t conditions)
+{
+    fixture_set_conditions(&fixture, conditions);
+    WAIT_UNTIL(fixture.front.availability.conditions == conditions,
+               expect("GET /version", 200, NULL));
+}
+
+START_TEST(test_kubelet_restarts_no_node_for_what_raftd_reports)
+{
+    open_fixture();
+    set_conditions(UINT32_MAX);
+    expect("GET /livez", 200, "ok\n");
+    expect("GET /health?serializable=true&exclude=NOSPACE", 200, NULL);
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_probes_report_each_fault)
 {
     open_fixture();
@@ -77,9 +94,11 @@ START_TEST(test_probes_report_each_fault)
     expect_only_failure("data_corruption");
     store.health = PROTO_STATUS_NO_SPACE;
     expect("GET /readyz", 200, "ok\n");
-    raft.diverged_index = 1;
+    store.health = PROTO_STATUS_OK;
+    set_conditions(IS(state_differs));
     expect_only_failure("data_corruption");
-    raft = healthy;
+    expect("GET /health", 503, NULL);
+    set_conditions(0);
     raft.servers[0].voter = false;
     expect_only_failure("non_learner");
     raft = healthy;
@@ -184,6 +203,7 @@ START_TEST(test_programs_use_any_name_and_pages_do_not)
 END_TEST
 
 UNIT_MAIN("etcd_probes", test_probes_select_checks_like_etcd, test_probes_report_each_fault,
+          test_kubelet_restarts_no_node_for_what_raftd_reports,
           test_callers_share_the_next_call_and_get_what_they_need,
           test_a_silent_daemon_delays_only_those_who_need_it,
           test_programs_use_any_name_and_pages_do_not)

@@ -204,19 +204,20 @@ START_TEST(test_etcd_clients_are_sent_away_without_raftd)
     struct http2_client client;
     struct http2_call call;
     open_fixture();
-    fixture.availability.fitness.others = OTHERS_MAY_SERVE;
+    fixture.availability.others = OTHERS_MAY_SERVE;
     fixture_set_leader(&fixture, true);
     http2_client_open(&client, &fixture, 0);
     http2_call_open(&call, &client, "/etcdserverpb.Lease/LeaseKeepAlive", NULL);
-    HTTP2_WAIT_FOR(&client, call.has_head && fixture.front.availability.fitness.others);
+    HTTP2_WAIT_FOR(&client, call.has_head && fixture.front.availability.others);
     fixture.config.election_timeout_ms = 1000000;
     fixture_end_raftd(&fixture);
-    HTTP2_WAIT_FOR(&client, fixture.front.diversion.has_trouble);
+    HTTP2_WAIT_FOR(&client, fixture.front.diversion.sums[CLIENTS_DRAINED].is_growing);
     struct http2_call waiting;
     http2_call_open(&waiting, &client, "/etcdserverpb.Lease/LeaseTimeToLive", NULL);
     http2_call_send(&waiting, LEASE_GRPC, sizeof(LEASE_GRPC) - 1, true);
     HTTP2_WAIT_FOR(&client, !TAILQ_EMPTY(&fixture.front.disconnected));
-    fixture.front.diversion.trouble_ms = fixture.config.election_timeout_ms; /* it has lasted */
+    fixture.front.diversion.sums[CLIENTS_DRAINED].ms =
+        fixture.config.election_timeout_ms; /* it has lasted */
     HTTP2_WAIT_FOR(&client, call.has_ended && waiting.has_ended);
     ck_assert_uint_eq(waiting.code, NGHTTP2_REFUSED_STREAM);
     ck_assert(http2_has_line(&call.trailers, "grpc-message: etcdserver: server stopped"));

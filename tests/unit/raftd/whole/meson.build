@@ -9,7 +9,7 @@ endforeach
 whole_world = static_library('raftd_world', 'members.c', 'storaged.c', 'world.c', '../proxy.c',
   c_args: '-Wno-unused-parameter',
   dependencies: [raftd_dep, check], implicit_include_directories: false)
-foreach name : ['test_backlog', 'test_backup_times', 'test_fitness', 'test_forwarding', 'test_lease_races', 'test_log_limits',
+foreach name : ['test_backlog', 'test_backup_times', 'test_health', 'test_forwarding', 'test_lease_races', 'test_log_limits',
   'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_request_limits']
   whole_test = executable('raftd_' + name, name + '.c', link_whole: whole_world,
     link_args: whole_wraps + (name == 'test_log_limits' ? ['-Wl,--wrap=worker_drain'] : []),

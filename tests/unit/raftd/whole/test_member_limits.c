@@ -86,20 +86,6 @@ START_TEST(test_time_of_a_change)
 }
 END_TEST
 
-START_TEST(test_remembered_hashes)
-{
-    world_start(2);
-    for (uint64_t mark = 1; mark <= STATE_CHECK_REMEMBERED + 1; mark++)
-        events_on_applied(&raftd, &(struct peer_state){.mark_index = 256 * mark});
-    for (uint64_t mark = 1; mark <= 2; mark++) {
-        events_on_state(&raftd, OTHER,
-                        &(struct peer_state){.mark_index = 256 * mark, .mark_hash = {1}});
-        ck_assert_uint_eq(state_check_differences(raftd.state_check), mark - 1);
-    }
-    world_stop();
-}
-END_TEST
-
 START_TEST(test_time_of_a_claim_by_another_cluster)
 {
     world_start(1);
@@ -118,7 +104,7 @@ START_TEST(test_health_of_more_members_than_fit_at_once)
     for (unsigned number = OTHER; number <= OTHER + RAFT_MEMBERS_MAX; number++) {
         ck_assert_uint_eq(status_of(call_join(number)), PROTO_STATUS_OK);
         events_on_state(&raftd, number, &(struct peer_state){.health = PROTO_STATUS_OK});
-        ck_assert(state_check_is_healthy(raftd.state_check, number));
+        ck_assert(health_is_good(&raftd.health, number));
         ck_assert_uint_eq(status_of(call_remove(number)), PROTO_STATUS_OK);
     }
     world_stop();
@@ -190,5 +176,5 @@ END_TEST
 UNIT_MAIN("member_limits", test_invitation_ends_with_the_leadership,
           test_health_of_more_members_than_fit_at_once, test_time_of_a_claim_by_another_cluster,
           test_number_of_members, test_size_of_the_configuration,
-          test_lag_of_a_learner_and_time_of_a_join, test_time_of_a_change, test_remembered_hashes,
+          test_lag_of_a_learner_and_time_of_a_join, test_time_of_a_change,
           test_quorum_check_postpones_a_promotion, test_quorum_check_refuses_a_replacement)

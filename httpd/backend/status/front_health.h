@@ -1,0 +1,11 @@
+/* The conditions of this node (proto/status/conditions.h) as one front end sees them: those that raftd
+ * has reported, and its own. */
+#pragma once
+
+#include "httpd/backend/status/collector.h"
+
+uint32_t front_conditions(const struct front *front);
+/* For probes and reports, which have just asked the daemons in `needs`. Their replies replace what was known
+ * of them, and a daemon that was not asked has no conditions. */
+uint32_t front_conditions_after(const struct front *front, const struct node_status *node,
+                                unsigned needs);

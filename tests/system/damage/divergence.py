@@ -1,0 +1,133 @@
+#!/usr/bin/python3
+"""A quorum decides whose state is wrong (invariant 11). A changed hash in the store stands for a bug.
+
+usage: divergence.py BUILD [CLASS[.TEST] ...]
+"""
+import shutil
+import subprocess
+import sys
+import unittest
+
+import grpc
+
+from support.lib.cluster import Cluster, one_host
+from support.lib.etcd_clients import Grpc
+from support.lib.http_client import request
+from support.lib.testing import run_tests
+from support.lib.timing import wait_for
+from system.damage import files
+
+BUILD = sys.argv.pop(1)
+READS = "/kv/k", "/kv/k?stale=true", "/kv?prefix=k", "/usage", "/watch?key=k&from=1&until=now", "/backup"
+
+
+def falsify(node):
+    """A second call makes the state right again."""
+    node.stop()
+    files.flip_state_hash(node)
+    node.spawn()
+
+
+def conditions(node):
+    return {each["name"] for each in node.status().get("conditions", [])}
+
+
+def wait_for_condition(node, name):
+    node.wait_until(name, lambda: name in conditions(node))
+
+
+def has_alert(node):
+    return node.figures()["conure_raft_state_hash_mismatch_index"] > 0
+
+
+def advice(node):
+    command = f"{BUILD}/conure-launch", "doctor", f"--data-dir={node.data}"
+    return " ".join(subprocess.run(command, capture_output=True, text=True).stdout.split())
+
+
+class Divergence(unittest.TestCase):
+    def begin(self, count):
+        """Returns the nodes, the leader first."""
+        self.cluster = self.enterContext(Cluster(BUILD, hosts=one_host(count), follower_mode="forward"))
+        self.cluster.nodes[0].shell("put", "k", "v")
+        self.check_healthy(*self.cluster.nodes)
+        return sorted(self.cluster.nodes, key=lambda node: not node.is_leader())
+
+    def check_healthy(self, *nodes):
+        for node in nodes:
+            node.wait_until("it serves", lambda: node.is_ready() and node.get("k") == "v" and not has_alert(node))
+
+    def check_excluded(self, node):
+        wait_for_condition(node, "state_differs")
+        for target in READS:
+            self.assertEqual(request(node.admin_socket, f"GET {target}")[0], 503, target)
+        node.wait_until("the alarm", lambda: node.v3("maintenance/alarm").get("alarms"))
+        self.assertEqual(node.v3("maintenance/alarm")["alarms"][0]["alarm"], "CORRUPT")
+        for serializable in False, True:
+            with self.assertRaises(grpc.RpcError):
+                Grpc(node.etcd).call("Range", key=b"k", serializable=serializable)
+        self.assertEqual([request(node.etcd, f"GET /{probe}")[0] for probe in ("health", "readyz", "livez")],
+                         [503, 503, 200])
+        self.assertTrue(has_alert(node))
+        node.wait_until("it does not lead", lambda: not node.is_leader())
+
+    def test_follower_of_an_idle_cluster(self):
+        leader, bad, other = self.begin(3)
+        falsify(bad)
+        self.check_excluded(bad)
+        self.assertIn("Move the data directory", advice(bad))
+        transfer = f"{BUILD}/conure-repl", f"--data-dir={leader.data}", "transfer", bad.name
+        wait_for("a refusal", lambda: b"its data differs" in subprocess.run(transfer, capture_output=True).stderr)
+        other.wait_until("it knows, too", lambda: f"event=state_differs node_id={bad.name}" in other.output())
+
+        leader.stop()  # from now on, only the memory of `other` tells the two apart
+        bad.stop()
+        bad.spawn()
+        self.check_excluded(bad)
+        self.check_healthy(other)
+
+        falsify(bad)
+        self.check_healthy(bad, other)
+
+    def test_leader_is_outvoted_when_the_third_member_returns(self):
+        bad, second, third = self.begin(3)
+        third.stop()
+        falsify(bad)
+        for node in bad, second:
+            wait_for_condition(node, "state_disputed")
+        wait_for("it leads", lambda: second.shell("transfer", bad.name))
+        watch = self.enterContext(bad.open("/watch?key=k"))
+        third.spawn()
+        self.check_excluded(bad)
+        self.assertIn(b": unavailable: the data of this node differs", watch.read())
+        self.check_healthy(second, third)
+        self.assertNotIn("code=state_differs", second.output() + third.output())
+
+    def test_two_members_need_an_operator(self):
+        good, bad = self.begin(2)
+        falsify(bad)
+        for node in good, bad:
+            wait_for_condition(node, "state_disputed")
+            node.wait_until_ready()
+            self.assertTrue(has_alert(node))
+            self.assertIn("Keep the data of all members", text := advice(node))
+            self.assertNotIn("Move", text)
+        good.shell("remove", bad.name)
+        self.check_healthy(good)
+        bad.stop()
+        shutil.rmtree(bad.data)
+        bad.settings["seeds"] = good.url
+        bad.spawn()
+        self.check_healthy(bad, good)
+
+    def test_two_of_five_that_agree_with_each_other(self):
+        nodes = self.begin(5)
+        for node in nodes[:2]:
+            falsify(node)
+        for node in nodes[:2]:
+            self.check_excluded(node)
+        self.check_healthy(*nodes[2:])
+
+
+if __name__ == "__main__":
+    run_tests(warnings="ignore")
