@@ -60,6 +60,15 @@ function findLate(cluster) {
     `${member.id} is ${entriesOf(member)} behind, because ${member.lag_reason}.`);
 }
 
+/* The lack of a leader has its own text. */
+export const conditionsOf = member => (member.conditions ?? []).filter(({name}) => name !== 'no_leader');
+
+function findConditions(cluster) {
+  const all = cluster.members.flatMap(member => conditionsOf(member).map(({message}) => ({id: member.id, message})));
+  return [...Map.groupBy(all, ({message}) => message)].map(([message, each]) =>
+    `${each.map(({id}) => id).join(', ')}: ${message}.`);
+}
+
 function findFullDisks(cluster) {
   return cluster.members.flatMap(({id, samples}) => {
     const {disk_free_bytes: free, disk_bytes: all} = samples.at(-1) ?? {};
@@ -96,7 +105,7 @@ export function problemsOf(cluster) {
   if (!isMember(cluster))
     return [{kind: 'bad', text: `${cluster.node_id}, which has sent this page, does not belong to the cluster. ` +
       'Use the page of another node.'}];
-  const warnings = [findSilent, findFullDisks, findRestarts, findLate, findVersions, findEvenNumber];
+  const warnings = [findSilent, findConditions, findFullDisks, findRestarts, findLate, findVersions, findEvenNumber];
   return [...findLeader(cluster).map(text => ({kind: 'bad', text})),
           ...warnings.flatMap(find => find(cluster)).map(text => ({kind: 'warn', text}))];
 }

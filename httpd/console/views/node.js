@@ -2,6 +2,7 @@
 
 import {fill, h, markOf} from '../core/dom.js';
 import {duration, number, plural, size} from '../core/units.js';
+import {conditionsOf} from './health.js';
 import {makeLeader, removeNode, replaceNode} from './members.js';
 
 const sum = values => values.reduce((a, b) => a + b, 0);
@@ -13,6 +14,8 @@ function stateOf(member) {
     return ['warn', 'does not answer'];
   if (member.lag_entries)
     return ['warn', `is behind, because ${member.lag_reason}`];
+  if (conditionsOf(member).length)
+    return ['warn', conditionsOf(member)[0].message];
   return ['good', member.suffrage === 'voter' ? 'healthy' : 'is new, and does not vote yet'];
 }
 

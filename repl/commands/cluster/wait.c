@@ -23,7 +23,7 @@ struct waiter {
     unsigned voters, learners;
     cJSON *before;       /* /nodes, since when all members are ready; NULL: they are not */
     double commit_index; /* at that time */
-    struct error problem;
+    struct error problem, warning;
 };
 
 /* This and the checks return 0, or set `problem`. They return -EAGAIN if waiting can solve it. */
@@ -54,6 +54,20 @@ static int ask(struct waiter *waiter, struct client_request request, cJSON **ret
     return 0;
 }
 
+/* The quota is no fault: a rolling restart that raises it must go on. */
+static int check_conditions(struct waiter *waiter, const cJSON *member)
+{
+    const cJSON *condition;
+    cJSON_ArrayForEach(condition, json_get(member, "conditions"))
+    {
+        const char *message = json_get_text(condition, "message");
+        if (cJSON_IsTrue(json_get(condition, "is_fault")))
+            return error_set(&waiter->problem, -EAGAIN, "%s", message);
+        (void)error_set(&waiter->warning, -EAGAIN, "%s", message);
+    }
+    return 0;
+}
+
 /* A single member is the server that has just answered, perhaps behind a forwarded port. */
 static int check_member(struct waiter *waiter, const cJSON *member, bool is_single)
 {
@@ -75,6 +89,8 @@ static int check_member(struct waiter *waiter, const cJSON *member, bool is_sing
     int code = is_single ? 0 : url_parse_servers(url, &server, &waiter->problem);
     if (!code)
         code = ask(waiter, request, NULL);
+    if (!code)
+        code = check_conditions(waiter, member);
     memcpy(waiter->client->preferred, preferred, sizeof(preferred));
     struct error reason = waiter->problem;
     return code ? error_set(&waiter->problem, code, "%s: %s", id, reason.text) : 0;
@@ -85,6 +101,7 @@ static int check_members(struct waiter *waiter, const cJSON *members)
 {
     const cJSON *member;
     waiter->voters = waiter->learners = 0;
+    waiter->warning.text[0] = '\0';
     cJSON_ArrayForEach(member, members)
     {
         int code = check_member(waiter, member, cJSON_GetArraySize(members) == 1);
@@ -186,6 +203,8 @@ int command_wait(const struct invocation *invocation)
                    waiter.client->answer.status == 401 ? REPL_TOKEN_RETRY_MS : REPL_RETRY_MS);
     }
     cJSON_Delete(waiter.before);
+    if (!code && waiter.warning.text[0])
+        (void)FAIL(invocation, EXIT_CODE_OK, "warning: %s", waiter.warning.text);
     if (!code)
         return print_health(invocation, waiter.voters, waiter.learners);
     if (interrupt_requested || code != -EAGAIN)

@@ -163,6 +163,11 @@ static void append_problems(const struct nodes *nodes, struct buffer *into)
                                   : json_get_text(member->status, "unavailable_reason");
         if (problem[0])
             append_line(into, "%s: %s", member->id, problem);
+        const cJSON *condition;
+        cJSON_ArrayForEach(condition, json_get(member->status, "conditions"))
+        {
+            append_line(into, "%s: %s", member->id, json_get_text(condition, "message"));
+        }
     }
 }
 

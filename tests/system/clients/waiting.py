@@ -73,6 +73,26 @@ class RealNodes(Case):
         self.ends(self.begin("repl", local, "wait", "1", "--json"), 0, '{"healthy":true,"voters":1,"learners":0}')
         self.times_out("the number of voters is 1", local, "3")
 
+    def test_stopped_etcdd(self):
+        for count in 1, 2:
+            with Cluster(BUILD, hosts=HOSTS[:count]) as cluster:
+                first, last = (f"--data-dir={cluster.nodes[i].data}" for i in (0, -1))
+                self.assertEqual(self.begin("launch", last, "stop", "etcdd").wait(), 0)
+                self.times_out(f"n{count - 1}: etcdd does not run", first)
+                wait_for("top shows it", lambda: f"n{count - 1}: etcdd does not run" in cluster.nodes[0].shell("top"))
+                self.assertEqual(self.begin("launch", last, "start", "etcdd").wait(), 0)
+                self.ends(self.begin("repl", first, "wait"), 0, "healthy: .*")
+
+    def test_quota_is_only_a_warning(self):
+        node = self.enterContext(Node(BUILD, quota="1MiB"))
+        node.put("a", bytes(1 << 20))
+        self.assertIn("n0: the quota is reached", node.shell("top"))
+        wait_for("raftd knows", lambda: "quota_reached" in node.admin_get("/nodes"))
+        wait = "repl", f"--data-dir={node.data}", "wait"
+        self.ends(self.begin(*wait), 0, ".*warning: the quota is reached.*\nhealthy: 1 voter")
+        node.shell("delete", "a")
+        self.ends(self.begin(*wait), 0, "healthy: 1 voter")
+
     def test_cluster_with_mtls_and_initial_token(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         pki, token = Pki(folder, HOSTS), new_secret(BUILD, "token", f"{folder}/token")

@@ -11,6 +11,7 @@ import unittest
 from selenium.webdriver.common.keys import Keys
 
 from browser import Browser
+from support.lib.node import Node
 from support.lib.ports import free_port
 from support.lib.testing import run_tests
 from page_test import BUILD, kill_daemon, leader_of, make_cluster
@@ -94,6 +95,18 @@ class ClusterTest(unittest.TestCase):
         finally:
             launcher.terminate()
             launcher.wait()
+
+
+class QuotaTest(unittest.TestCase):
+    def test_cluster_at_its_quota_is_not_called_healthy(self):
+        node, browser = self.enterContext(Node(BUILD, quota="1MiB")), self.enterContext(Browser())
+        browser.open(f"{node.url}/#/cluster")
+        browser.find("h1", "The node is healthy")
+        node.put("large", bytes(1 << 20))
+        browser.find(".problems li", "n0: the quota is reached")
+        browser.find(".node", "the quota is reached")
+        node.shell("delete", "large")
+        browser.find("h1", "The node is healthy")
 
 
 if __name__ == "__main__":
