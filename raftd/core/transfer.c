@@ -8,8 +8,10 @@
 void transfer_now(struct raft *raft, struct raft_update *update)
 {
     const struct progress *progress = raft_progress(raft, raft->transfer_to);
-    if (progress && progress->match == raft->terms.last_index)
-        (void)message_add(raft, update, RAFT_TIMEOUT_NOW, raft->transfer_to);
+    if (!progress || progress->match != raft->terms.last_index)
+        return;
+    (void)message_add(raft, update, RAFT_TIMEOUT_NOW, raft->transfer_to);
+    raft->transfer_ms = 0;
 }
 
 /* A successor that has all entries is saving its vote, and will end this term. With a further entry,

@@ -253,10 +253,8 @@ MUTANTS = [
          ""),
     ]),
     ("a learner's vote counts", "learner", [
-        ("        if (!member->voter || member->number == raft->self)\n"
-         "            continue;",
-         "        if (member->number == raft->self)\n"
-         "            continue;"),
+        ("        if (!member->voter || member->number == raft->self ||",
+         "        if (member->number == raft->self ||"),
         ("        if (raft->configuration.members[i].voter)\n"
          "            count += raft->configuration.members[i].number == raft->self",
          "            count += raft->configuration.members[i].number == raft->self"),
