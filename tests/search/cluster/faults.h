@@ -16,5 +16,7 @@ struct node *faults_break_one_node(void);
 void faults_end(void);
 /* drills.c: instead of faults_inject, one fault after the other. */
 void drills_run(void);
+/* slowness.c: all nodes are slow for a while, and must make progress. */
+void slowness_run(void);
 /* All nodes but one lose their data while that one is unreachable. */
 void faults_cause_disaster(void);

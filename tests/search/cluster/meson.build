@@ -46,7 +46,7 @@ foreach name, more : {
 endforeach
 
 sim_cluster = executable('conure-sim-cluster', 'drills.c', 'faults.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c',
-  'story.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
+  'slowness.c', 'story.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [common_dep, cjson],
   export_dynamic: true, kwargs: simulated)
 

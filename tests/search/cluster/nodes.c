@@ -28,9 +28,17 @@ static const struct {
 };
 
 struct node nodes[NODES_MAX], *latest_leader;
+uint64_t newest_term;
 unsigned all_excuses;
 const char logged_event;
 static const char *disks_folder;
+
+/* 0: the event does not contain the text. */
+static uint64_t number_after(const char *event, const char *text)
+{
+    const char *found = strstr(event, text);
+    return found ? strtoull(found + strlen(text), NULL, 10) : 0;
+}
 
 static void check_log_line(const struct process *process, const char *line)
 {
@@ -44,9 +52,12 @@ static void check_log_line(const struct process *process, const char *line)
         if (node->excuses & errors[i].excuses && strstr(event, errors[i].event) == event)
             is_error = false;
     REQUIRE(!is_error, "%s logs an error: %s", process->name, event);
+    /* No fault changes a state without breaking a checksum. */
+    REQUIRE(strstr(event, "state_differs") != event, "%s gives a false verdict: %s", process->name,
+            event);
     static uint64_t latest_term; /* votes may arrive late */
-    const char *led = strstr(event, "role=leader term=");
-    uint64_t term = led ? strtoull(led + strlen("role=leader term="), NULL, 10) : 0;
+    uint64_t term = number_after(event, "role=leader term=");
+    newest_term = MAX(newest_term, MAX(term, number_after(event, "role=candidate term=")));
     latest_leader = term > latest_term ? node : latest_leader;
     latest_term = MAX(latest_term, term);
     if (strstr(event, "disk_full ") == event || strstr(event, "disk_has_space ") == event)

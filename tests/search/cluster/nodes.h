@@ -19,6 +19,7 @@ struct node {
 
 extern struct node nodes[NODES_MAX];
 extern struct node *latest_leader; /* by the log */
+extern uint64_t newest_term;       /* in which a node has been a candidate or the leader */
 extern unsigned all_excuses;
 /* A channel that is woken when a daemon logs an event, which is a good moment for a fault. */
 extern const char logged_event;

@@ -1,4 +1,4 @@
-"""Fixes of releases 0.5 and 0.6, reverted in today's code.
+"""Fixes of releases 0.5 to 0.7, reverted in today's code.
 
 A text is matched regardless of white space, and occurs exactly once in its file. The results may cause warnings.
 """
@@ -80,5 +80,13 @@ REVERTED = [
     ("a damaged store is not repaired", "5812ea1f", "exits with 125|no other member", [
         ("storaged/serve/damage.c", "return file_is_present(DATADIR_REPLICATED_PATH);", "return false;"),
         ("raftd/replication/repair.c", "return feed_damage(repair->feed);", "return NULL;"),
+    ]),
+    # ---- release 0.7 ----
+    ("elections time out while votes are saved", "c8ea9a5c", "slow nodes", [
+        ("raftd/core/roles.c", "!candidate_tick(raft, event->elapsed_ms, update))", "false)"),
+        ("raftd/core/votes.c", "raft->hard_state.vote ? 2 * elapsed_ms : 0;", "0;"),
+    ]),
+    ("a slow leader steps down among slow followers", "c8ea9a5c", "slow nodes", [
+        ("raftd/core/roles.c", "|| is_disk_hung(raft))", "|| raft->disk_ms >= raft->timing.disk_ms)"),
     ]),
 ]

@@ -40,6 +40,14 @@ static void keep_one_node_broken(void)
     faults_end();
 }
 
+static void keep_all_nodes_slow(void)
+{
+    pause_us(3 * plan.election_us); /* an election may be under way */
+    require_all_ready("the faults");
+    slowness_run();
+    require_all_ready("their slowness");
+}
+
 /* The nodes without data must wait for the one that has it. */
 static void end_in_disaster(void)
 {
@@ -70,6 +78,9 @@ static void *tell_story(void *context)
         drills_run();
     else
         faults_inject(now_us + FAULTS_US);
+    /* Damage may be found at any time, and its node counts as the broken one. */
+    if (!(all_excuses & WAS_DAMAGED) && one_in(3))
+        keep_all_nodes_slow();
     keep_one_node_broken();
     require_all_ready("the last fault");
     operator_check_final_state(now_us + RECOVERY_US);

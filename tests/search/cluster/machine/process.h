@@ -34,6 +34,7 @@ struct machine {
     bool has_power;
     uint64_t boot_us;
     int64_t clock_error_us; /* of the wall clock */
+    uint64_t cpu_us;        /* after each wait, a thread gets the CPU up to so much later */
     int shared_fd;          /* the memory that the front ends share */
     char config_path[64];
     struct disk disk;

@@ -203,7 +203,7 @@ struct process *running_process(void)
     return running->process;
 }
 
-void wait_on(const void *channel, uint64_t until_us)
+static void suspend(const void *channel, uint64_t until_us)
 {
     running->channel = channel;
     timer_set(&running->timer, until_us);
@@ -211,6 +211,13 @@ void wait_on(const void *channel, uint64_t until_us)
         scheduler_run();
     CONFIRM_STACK();
     running->channel = NULL;
+}
+
+void wait_on(const void *channel, uint64_t until_us)
+{
+    suspend(channel, until_us);
+    if (running->process && running->process->machine->cpu_us)
+        suspend(NULL, now_us + random_below(running->process->machine->cpu_us));
 }
 
 /* Now and then, a thread of a daemon gets the CPU late. */
