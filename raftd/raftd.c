@@ -224,6 +224,7 @@ static void update_health(struct raftd *raftd, uint16_t store)
 {
     uint32_t found =
         repair_flush(&raftd->repair) | nodes_conditions(raftd->nodes) |
+        condition_if(raftd->writes.is_draining, IS(raftd_stopped)) |
         condition_if(store == PROTO_STATUS_DAMAGED, IS(damaged)) |
         condition_if(store == PROTO_STATUS_NO_SPACE || raftd->disk_space.is_full, IS(disk_full));
     health_flush(&raftd->health, found, raftd->catch_up.was_done);

@@ -12,12 +12,12 @@ static const struct condition rows[] = {
     {0},
 };
 
-uint32_t conditions_with(uint32_t conditions, unsigned effects)
+const struct condition *conditions_first(uint32_t conditions)
 {
-    uint32_t found = 0;
     for (const struct condition *row = rows; conditions && row->bit; row++)
-        found |= condition_if(row->effects & effects, row->bit);
-    return conditions & found;
+        if (conditions & row->bit)
+            return row;
+    return NULL;
 }
 
 uint32_t conditions_at(uint32_t conditions, enum clients level)
@@ -26,12 +26,4 @@ uint32_t conditions_at(uint32_t conditions, enum clients level)
     for (const struct condition *row = rows; conditions && row->bit; row++)
         found |= condition_if(row->clients >= level, row->bit);
     return conditions & found;
-}
-
-const struct condition *conditions_first(uint32_t conditions)
-{
-    for (const struct condition *row = rows; conditions && row->bit; row++)
-        if (conditions & row->bit)
-            return row;
-    return NULL;
 }

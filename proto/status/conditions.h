@@ -47,6 +47,7 @@ enum {
 
 /* The set that has only this condition. */
 #define IS(name) (1u << CONDITION_BIT_##name)
+#define WITHOUT_RAFTD (IS(raftd_down) | IS(raftd_stopped) | IS(raftd_hangs))
 
 struct condition {
     uint32_t bit; /* as a set */
@@ -55,10 +56,6 @@ struct condition {
     const char *name, *code, *text;
 };
 
-/* Those of the conditions that have one of these effects. */
-uint32_t conditions_with(uint32_t conditions, unsigned effects);
-/* Those that do at least this to clients. */
-uint32_t conditions_at(uint32_t conditions, enum clients level);
 /* The first one in the table, or NULL. The bits of later releases are ignored. */
 const struct condition *conditions_first(uint32_t conditions);
 
@@ -66,3 +63,17 @@ static inline uint32_t condition_if(bool is_present, uint32_t condition)
 {
     return is_present ? condition : 0;
 }
+
+/* Those of the conditions that have one of these effects. The compiler reduces the table to a mask. */
+static inline uint32_t conditions_with(uint32_t conditions, unsigned wanted)
+{
+    uint32_t found = 0;
+#define CONDITION(bit, name, clients, effects, ...)                                                \
+    found |= condition_if(wanted & (effects), IS(name));
+#include "proto/status/conditions.def"
+#undef CONDITION
+    return conditions & found;
+}
+
+/* Those that do at least this to clients. */
+uint32_t conditions_at(uint32_t conditions, enum clients level);

@@ -7,7 +7,7 @@
 const struct report *reports_of(const struct reports *reports, uint64_t member)
 {
     static const struct report none;
-    for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++)
+    for (unsigned i = 0; i < RAFT_MEMBERS_MAX && reports->rows[i].member; i++)
         if (reports->rows[i].member == member)
             return &reports->rows[i];
     return &none;

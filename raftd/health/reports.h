@@ -12,7 +12,7 @@
 #define REPORTS_HASHES_MAX 64u
 
 struct report {
-    uint64_t member; /* 0: the row is free */
+    uint64_t member; /* 0: this row and all after it are free */
     uint64_t arrived_ms;
     struct peer_state state;
     struct report_hash {

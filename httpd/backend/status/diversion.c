@@ -6,8 +6,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define WITHOUT_RAFTD (IS(raftd_down) | IS(raftd_hangs))
-
 /* Requests wait for a daemon as long as HTTPD_RECONNECT_MS_MAX, and then begin to fail. */
 static uint64_t patience_ms(const struct front *front)
 {
@@ -104,6 +102,9 @@ bool diversion_at_turn_end(struct front *front, uint32_t conditions)
     uint8_t kind = front->availability.state.kind;
     uint32_t troubles = find_troubles(front, conditions);
     enum clients before = diversion->level, level = CLIENTS_STAY;
+    if (!troubles && before == CLIENTS_STAY && kind == diversion->kind &&
+        !diversion->sums[CLIENTS_STEERED].is_growing)
+        return false; /* as in nearly every turn */
     if (kind != diversion->kind)
         memset(diversion->sums, 0, sizeof(diversion->sums));
     if (kind == AVAILABILITY_MEMBER && diversion->kind == AVAILABILITY_UNKNOWN)

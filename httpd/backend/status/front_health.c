@@ -4,14 +4,16 @@
 #include "httpd/backend/daemons/upstreams.h"
 #include "proto/message.h"
 
-#define OF_RAFTD                                                                                   \
-    (IS(raftd_down) | IS(raftd_hangs) | IS(not_member) | IS(no_leader) | IS(catching_up))
+#define OF_RAFTD (WITHOUT_RAFTD | IS(not_member) | IS(no_leader) | IS(catching_up))
 #define OF_STORAGED (IS(storaged_down) | IS(damaged) | IS(disk_full) | IS(quota_reached))
 
 uint32_t front_conditions(const struct front *front)
 {
     bool has_raftd = upstream_is_connected(front, UPSTREAM_RAFTD);
-    return front->availability.conditions | condition_if(!has_raftd, IS(raftd_down)) |
+    uint32_t stopped =
+        front->availability.conditions & IS(raftd_stopped); /* it says so beforehand */
+    return (front->availability.conditions & ~stopped) |
+           condition_if(!has_raftd, stopped ? stopped : IS(raftd_down)) |
            condition_if(has_raftd && front->pulse.is_lost, IS(raftd_hangs)) |
            condition_if(!upstream_is_connected(front, UPSTREAM_STORAGED), IS(storaged_down)) |
            condition_if(front->availability.state.kind != AVAILABILITY_MEMBER, IS(not_member)) |

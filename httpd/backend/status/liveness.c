@@ -102,7 +102,7 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
 {
     struct front *front = liveness->front;
     const struct availability_state *state = &front->availability.state;
-    bool has_raftd = !(conditions & (IS(raftd_down) | IS(raftd_hangs))),
+    bool has_raftd = !(conditions & WITHOUT_RAFTD),
          has_leader = has_raftd && !(conditions & (IS(no_leader) | IS(not_member)));
     const bool is_present[LIVENESS_FAULTS_COUNT] = {
         [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,

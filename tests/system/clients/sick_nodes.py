@@ -8,6 +8,7 @@ import ctypes
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import unittest
@@ -104,21 +105,30 @@ class Daemons(Base):
 
     def test_grpc_clients_stay_away_without_raftd(self) -> None:
         """As after a dead disk. These clients would not retry a refused request."""
-        self.launch("stop", "raftd")
-        self.node.wait_until("all front ends shut out", lambda: self.node.output().count("clients=shut_out")
-                             == sum(name.endswith(("httpd", "etcdd")) for name in self.node.pids().values()))
+        self.enterContext(frozen(self.node.child.pid))  # so the launcher does not replace it
+        os.kill(self.node.pid("raftd"), signal.SIGKILL)
+
+        def is_shut_out() -> bool:
+            client = Grpc(self.node.etcd)
+            return "failed to connect" in str(client.start("Status").exception())
+
+        wait_for("connections fail", is_shut_out)
         large = TYPES["PutRequest"](key=b"large", value=bytes(300_000)).SerializeToString()
         for policy in "pick_first", "round_robin":
             options = [("grpc.lb_policy_name", policy), *Grpc.OPTIONS]
             with grpc.insecure_channel(f"ipv4:{self.node.etcd},{self.leader.etcd}", options) as channel:
                 for _ in range(4):
                     channel.unary_unary("/etcdserverpb.KV/Put")(large, timeout=PATIENCE_S)
-                    with self.assertRaisesRegex(grpc.RpcError, "failed to connect"):
-                        Grpc(self.node.etcd).call("Status")
+                    self.assertTrue(is_shut_out())
         self.assertEqual(self.node.ask("GET", "/kv/k?stale=true"), "old")
         self.assertEqual(request(self.node.etcd, "GET /metrics")[0], 200)
-        self.launch("start", "raftd")
+        os.kill(self.node.child.pid, signal.SIGCONT)
         self.assertEqual(output_of(*etcdctl([self.node], "get", "k")), "k\nold")
+
+    def test_stopped_raftd_leaves_serializable_reads(self) -> None:
+        self.launch("stop", "raftd")
+        wait_until_diverting(self.node)
+        self.assertEqual(Grpc(self.node.etcd).call("Range", key=b"k", serializable=True).kvs[0].value, b"old")
 
     def test_quiet_watches_learn_their_revision_before_they_end(self) -> None:
         """The watch of `busy` gets no progress, or an old Go client would see its last event twice."""

@@ -81,7 +81,7 @@ START_TEST(test_each_condition_has_its_level_if_it_lasts_and_others_may_serve)
         conditions = each->bit;
         ck_assert_uint_eq(level_after(60000), CLIENTS_STAY);
         front.availability.others = OTHERS_UNABLE;
-        if (!(conditions & (IS(raftd_down) | IS(raftd_hangs))))
+        if (!(conditions & WITHOUT_RAFTD))
             ck_assert_uint_eq(level_after(60000), CLIENTS_STAY);
         front.availability.others = OTHERS_MAY_SERVE;
         ck_assert_uint_eq(level_after(PATIENCE_MS - 1), CLIENTS_STAY);
