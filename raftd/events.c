@@ -202,9 +202,9 @@ void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port)
     changes_on_etcd_port(raftd->changes, number, port);
 }
 
-void events_on_connected(struct raftd *raftd)
+void events_on_connected(struct raftd *raftd, uint64_t number)
 {
-    consensus_answer_again(raftd->consensus);
+    consensus_answer_again(raftd->consensus, number);
     loop_timer_cancel(raftd->loop, &raftd->health.timer); /* the member gets a report at once */
 }
 

@@ -452,10 +452,10 @@ int consensus_entries(struct consensus *consensus, const struct raft_message *me
 }
 
 /* Without its entries, the message asks only which entries this node has. */
-void consensus_answer_again(struct consensus *consensus)
+void consensus_answer_again(struct consensus *consensus, uint64_t member)
 {
     struct raft_message message = consensus->last_append;
-    if (message.type)
+    if (message.type && message.from == member)
         (void)consensus_entries(consensus, &message, (struct message_list){.left = 0});
 }
 
@@ -474,6 +474,8 @@ void consensus_on_disconnected(struct consensus *consensus, uint64_t member)
 
 void consensus_on_process_ended(struct consensus *consensus, uint64_t member)
 {
+    if (consensus->last_append.from == member)
+        consensus->last_append = (struct raft_message){0};
     if (consensus->phase == PHASE_RUNNING)
         consensus_step(consensus,
                        (struct raft_event){.type = RAFT_ON_MEMBER_GONE, .member = member});

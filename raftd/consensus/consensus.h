@@ -175,8 +175,9 @@ int consensus_entries(struct consensus *consensus, const struct raft_message *me
                       struct message_list entries);
 /* Answers the last APPEND again, because the leader has not got the first answer: the core did not
  * run, or there was no connection. Otherwise the leader waits for an election timeout until it sends
- * more, for example to a node that has just joined. */
-void consensus_answer_again(struct consensus *consensus);
+ * more, for example to a node that has just joined. This counts as a sign of life from the leader,
+ * so nothing happens unless `member` has sent that APPEND. */
+void consensus_answer_again(struct consensus *consensus, uint64_t member);
 /* The message from raft_next_send was sent to `member`, with `count` entries. */
 void consensus_sent(struct consensus *consensus, uint64_t member, uint32_t count);
 /* The clock of another member shows this time now. */

@@ -266,7 +266,7 @@ static int start_running(struct consensus *consensus, uint64_t stored_index, str
     consensus_on_committed(consensus, acknowledged.index, acknowledged.term);
     consensus_step(consensus, (struct raft_event){.type = RAFT_ON_TICK});
     consensus_start_timer(consensus);
-    consensus_answer_again(consensus);
+    consensus_answer_again(consensus, consensus->last_append.from);
     return 0;
 }
 

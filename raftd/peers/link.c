@@ -98,7 +98,7 @@ static void on_up(void *context)
     logger_info("member_up", "node_id=%s address=%s", peer->id, peer->address);
     peer_ping(peer);
     peer_introduce(peer);
-    events_on_connected(peer->peers->options.raftd);
+    events_on_connected(peer->peers->options.raftd, peer->number);
 }
 
 static void on_down(void *context)

@@ -105,7 +105,7 @@ void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port);
 /* An unlisted node is still connected. Repeated every PEERS_PING_MS. */
 void events_on_unlisted(struct raftd *raftd, uint64_t number);
 /* There is a new `control` connection to a member, so messages to it arrive again. */
-void events_on_connected(struct raftd *raftd);
+void events_on_connected(struct raftd *raftd, uint64_t number);
 /* The `bulk` connection to this member was lost, with everything in flight. All calls on it have
  * ended. */
 void events_on_disconnected(struct raftd *raftd, uint64_t number);

@@ -92,9 +92,10 @@ static void move_members(struct node *node)
     peers_set_members(node->peers, &members);
 }
 
-void events_on_connected(struct raftd *raftd)
+void events_on_connected(struct raftd *raftd, uint64_t number)
 {
     (void)raftd;
+    (void)number;
 }
 
 void events_on_disconnected(struct raftd *raftd, uint64_t number)

@@ -333,7 +333,25 @@ START_TEST(test_consensus_time_is_that_of_most_clocks)
 }
 END_TEST
 
-UNIT_MAIN("consensus", test_consensus_replaces_entries_while_they_are_written,
+START_TEST(test_consensus_new_connections_revive_no_lost_leader)
+{
+    enter_cluster();
+    ck_assert_int_eq(append(LEADER, 1, 0, 0, 1, 0), 0);
+    wait_persisted(1);
+    sent_count = 0;
+    consensus_answer_again(consensus, OTHER);
+    ck_assert_uint_eq(sent_count, 0);
+    consensus_answer_again(consensus, LEADER);
+    ck_assert_uint_eq(sent_count, 1);
+    consensus_on_process_ended(consensus, LEADER);
+    consensus_answer_again(consensus, LEADER);
+    ck_assert_uint_eq(consensus_raft(consensus)->leader, 0);
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("consensus", test_consensus_new_connections_revive_no_lost_leader,
+          test_consensus_replaces_entries_while_they_are_written,
           test_consensus_acknowledges_only_durable_entries,
           test_consensus_reports_a_leader_that_contradicts_committed_entries,
           test_consensus_tells_the_leader_that_it_has_lost_entries,
