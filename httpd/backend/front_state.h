@@ -47,6 +47,7 @@ struct diversion {
     } sums[CLIENTS_LEVELS];
     enum clients level;   /* of a member: the highest one whose sum has reached the patience */
     struct reason reason; /* for that */
+    uint64_t changed_ms;
     struct loop_timer timer;
 };
 

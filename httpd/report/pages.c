@@ -200,8 +200,11 @@ static void answer_status_page(struct request *request, const struct node_status
     const struct busy_period *busy = NULL;
     if (access_may_read_all(request))
         busy = share_busy(loop_now_ms(front->loop));
-    uint32_t conditions = front_conditions_after(front, node, COLLECT_BOTH) |
-                          condition_if(node->raftd_up, front->availability.conditions);
+    /* A daemon that is connected, but has not replied, is not down. */
+    uint32_t conditions = front_conditions(front) |
+                          front_conditions_after(front, node,
+                                                 (node->raftd_up ? COLLECT_RAFT : 0u) |
+                                                     (node->storaged_up ? COLLECT_STORE : 0u));
     char *text =
         pages_render_status(node, front->config, busy, hash_access_is_allowed(request), conditions);
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));

@@ -44,10 +44,16 @@ static bool follow_others(struct pace *pace, const struct pace_facts *facts)
 uint32_t pace_update(struct pace *pace, const struct pace_facts *facts)
 {
     bool is_late = follow_disk(pace, facts), is_behind = follow_others(pace, facts);
-    bool is_slow = is_late &&
-                   pace->late_syncs_ms + pace->sync_ms >= PACE_LASTING * facts->late_ms &&
-                   facts->quorum_sync_ms <= pace_sync_ms(pace) / PACE_FASTER;
-    return condition_if(is_slow, IS(disk_slow)) |
-           condition_if(is_behind && (is_slow || facts->is_disk_full), IS(disk_stalled)) |
-           condition_if(is_behind && !is_late && !facts->is_disk_full, IS(lagging));
+    if (facts->is_disk_full)
+        return condition_if(is_behind, IS(disk_stalled));
+    if (!is_late)
+        return condition_if(is_behind, facts->persisted_index >= pace->target_index
+                                           ? IS(store_stalled)
+                                           : IS(lagging));
+    if (pace->late_syncs_ms + pace->sync_ms < PACE_LASTING * facts->late_ms ||
+        facts->quorum_sync_ms > pace_sync_ms(pace) / PACE_FASTER)
+        return 0;
+    /* With shorter syncs, some reads are in time. */
+    return IS(disk_slow) |
+           condition_if(is_behind && pace_sync_ms(pace) >= facts->read_ms, IS(disk_stalled));
 }

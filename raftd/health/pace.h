@@ -32,7 +32,7 @@ struct pace {
     uint64_t punctual_ms;             /* when a target was last reached within `read_ms` */
 };
 
-/* Call at turn end. Returns the conditions disk_slow, disk_stalled and lagging. */
+/* Call at turn end. Returns the conditions disk_slow, disk_stalled, store_stalled and lagging. */
 uint32_t pace_update(struct pace *pace, const struct pace_facts *facts);
 /* What a sync takes at present. */
 uint64_t pace_sync_ms(const struct pace *pace);

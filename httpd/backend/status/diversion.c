@@ -91,6 +91,8 @@ static void set_level(struct front *front, enum clients level, uint32_t troubles
                        logger_quoted(quoted, sizeof(quoted), diversion->reason.text), names[level]);
     else if (level == CLIENTS_STAY && diversion->level != CLIENTS_STAY && !is_outside(front))
         logger_info("clients_taken_back", "%s", "");
+    if (level != diversion->level)
+        diversion->changed_ms = loop_now_ms(front->loop);
     diversion->level = level;
     server_set_diverting(&front->server, diversion_reason(front) != NULL,
                          level == CLIENTS_SHUT_OUT);
@@ -126,6 +128,13 @@ uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)
         return ms;
     uint64_t left_ms = is_drained ? 0 : patience_ms(front) - MIN(patience_ms(front), sum->ms);
     return MIN(ms, left_ms + front->config->election_timeout_ms / 4);
+}
+
+bool diversion_ends_watches(const struct front *front)
+{
+    if (front->diversion.level == CLIENTS_READS_DRAINED)
+        return loop_now_ms(front->loop) < front->diversion.changed_ms + HTTPD_GREETING_DELAY_MS;
+    return diversion_reason(front);
 }
 
 const struct reason *diversion_reason(const struct front *front)

@@ -44,10 +44,12 @@ static void on_status(void *context, const struct node_status *status)
     struct liveness *liveness = context;
     unsigned error = status->errors[UPSTREAM_STORAGED];
     uint64_t applied = status->store.applied_index;
+    /* A log without space does not learn of commits either. */
+    bool is_behind = applied < liveness->committed ||
+                     (liveness->front->availability.conditions & IS(disk_stalled));
     liveness->is_probing = false;
     liveness->is_store_silent = error == PROTO_STATUS_TIMEOUT || error == PROTO_STATUS_BUSY;
-    liveness->is_store_stuck =
-        status->storaged_up && applied == liveness->applied && applied < liveness->committed;
+    liveness->is_store_stuck = status->storaged_up && applied == liveness->applied && is_behind;
     if (status->storaged_up)
         liveness->applied = applied;
     if (status->raftd_up)
@@ -112,7 +114,7 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,
-        [LIVENESS_DIVERTED] = diversion_reason(front) && state->kind != AVAILABILITY_REMOVED,
+        [LIVENESS_DIVERTED] = diversion_ends_watches(front) && state->kind != AVAILABILITY_REMOVED,
         [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED,
     };
     unsigned before = liveness->faults;

@@ -1,6 +1,6 @@
 /* While the node sends its clients away (backend/status/diversion.h), it serves only those gRPC methods
- * that a client may want from this very node, and those for the leader if only its reads are drained. JSON
- * clients cannot retry transparently, so they get what the node can give. */
+ * that a client may want from this very node. JSON clients cannot retry transparently, so they get what the
+ * node can give. */
 #pragma once
 
 #include "httpd/etcd/rpc/errors.h"

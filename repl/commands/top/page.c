@@ -166,7 +166,8 @@ static void append_problems(const struct nodes *nodes, struct buffer *into)
         const cJSON *condition;
         cJSON_ArrayForEach(condition, json_get(member->status, "conditions"))
         {
-            append_line(into, "%s: %s", member->id, json_get_text(condition, "message"));
+            append_line(into, "%s: %s (%s)", member->id, json_get_text(condition, "message"),
+                        json_get_text(condition, "name"));
         }
     }
 }

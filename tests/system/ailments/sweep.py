@@ -27,10 +27,12 @@ LEGEND = f"""
 def client_bounds(delays, client):
     """The most failed writes and reads, and whether the lease may end."""
     is_on_slow_node, writes = client in delays, MANY if "leader" in delays else FEW
+    if len(delays) == 1 and not is_on_slow_node:  # a slow leader hands over
+        writes = 2 * FEW if "leader" in delays else FEW
     if 5 in delays.values():  # a request that waits for such a sync times out
         if len(delays) > 1:
             return REQUESTS, REQUESTS, False
-        return (REQUESTS, REQUESTS, True) if is_on_slow_node else (writes, FEW, False)
+        return writes, REQUESTS if is_on_slow_node else FEW, is_on_slow_node and client == "leader"
     if 2 in delays.values():  # a slow node can lag by more than the time limit of a read
         return writes, REQUESTS if is_on_slow_node else FEW, False
     return FEW, FEW, False

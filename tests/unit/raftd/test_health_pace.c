@@ -97,13 +97,15 @@ START_TEST(test_idle_disk_is_not_slow)
 }
 END_TEST
 
-START_TEST(test_lag_is_blamed_on_a_full_disk)
+START_TEST(test_lag_has_three_causes)
 {
     begin(0);
     facts.newest_index = 1;
     ck_assert_uint_eq(after(0), 0);
     ck_assert_uint_eq(after(facts.read_ms + facts.late_ms - 1), 0);
     ck_assert_uint_eq(after(1), IS(lagging));
+    facts.persisted_index = 1;
+    ck_assert_uint_eq(after(0), IS(store_stalled));
     facts.is_disk_full = true;
     ck_assert_uint_eq(after(0), IS(disk_stalled));
     facts.newest_index = 0; /* the member that was ahead is gone */
@@ -122,4 +124,4 @@ END_TEST
 
 UNIT_MAIN("pace", test_node_gets_time_to_catch_up_after_a_slow_vote,
           test_lasting_slowness_has_a_steady_verdict, test_separate_stalls_do_not_add_up,
-          test_idle_disk_is_not_slow, test_lag_is_blamed_on_a_full_disk)
+          test_idle_disk_is_not_slow, test_lag_has_three_causes)

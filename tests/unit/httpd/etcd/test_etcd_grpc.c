@@ -2,6 +2,7 @@
 #include "tests/unit/httpd/http2_client.h"
 
 #include "httpd/backend/front.h"
+#include "httpd/backend/status/diversion.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/share.h"
 #include "proto/commands/eval.h"
@@ -435,19 +436,8 @@ START_TEST(test_only_watches_end_if_nothing_is_applied)
 }
 END_TEST
 
-START_TEST(test_stalled_disk_ends_only_what_needs_the_local_store)
+START_TEST(test_stalled_disk_ends_watches_once_and_refuses_nothing)
 {
-    const struct {
-        const char *path;
-        struct bytes body;
-        bool is_served;
-    } rows[] = {
-        {"/etcdserverpb.KV/Put", NAME, true},
-        {"/etcdserverpb.KV/Range", NAME, false},
-        {"/etcdserverpb.KV/Txn", BYTES("\0\0\0\0\7\22\5\22\3\12\1n"), true},  /* a put */
-        {"/etcdserverpb.KV/Txn", BYTES("\0\0\0\0\7\22\5\12\3\12\1n"), false}, /* a range */
-        {STREAM, LEASE, true},
-    };
     struct http2_call keep_alive;
     begin_wait(1, "");
     http2_call_open(&keep_alive, &client, STREAM, NULL);
@@ -455,17 +445,20 @@ START_TEST(test_stalled_disk_ends_only_what_needs_the_local_store)
     fixture.availability.others = OTHERS_MAY_SERVE;
     fixture_set_conditions(&fixture, IS(disk_slow) | IS(disk_stalled));
     hurry_until_ended();
+    expect_trailer("etcdserver: server stopped");
     expect_renewal(&keep_alive);
-    for (unsigned i = 0; i < COUNT(rows); i++) {
-        http2_client_close(&client);
-        http2_client_open(&client, &fixture, 0);
-        unsigned calls = fixture.calls;
-        send_call(rows[i].path, "", rows[i].body, true);
-        HTTP2_WAIT_FOR(&client, call.has_ended);
-        ck_assert_msg(rows[i].is_served ? call.has_head && fixture.calls > calls
-                                        : call.code == NGHTTP2_REFUSED_STREAM,
-                      "row %u", i);
-    }
+    ck_assert_int_ge(client.last_id, 0);
+
+    http2_client_close(&client);
+    clock_advance_us(1000 * (uint64_t)HTTPD_GREETING_DELAY_MS);
+    http2_client_open(&client, &fixture, 0);
+    send_call("/etcdserverpb.KV/Range", "", NAME, true);
+    expect_trailer("etcdserver: request timed out");
+    send_call(UNARY, "", LEASE, true);
+    expect_status(0);
+    send_wait(1, "");
+    HTTP2_WAIT_FOR(&client, call.has_head);
+    ck_assert(!diversion_ends_watches(&fixture.front) && !call.has_ended && client.last_id < 0);
     end();
     http2_call_free(&keep_alive);
 }
@@ -591,7 +584,7 @@ UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
           test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
           test_waits_end_without_access, test_streams_end_without_a_leader,
           test_only_watches_end_if_nothing_is_applied,
-          test_stalled_disk_ends_only_what_needs_the_local_store,
+          test_stalled_disk_ends_watches_once_and_refuses_nothing,
           test_streams_have_no_leader_without_raftd, test_renewal_does_not_wait_for_a_hung_raftd,
           test_streams_end_on_a_removed_node, test_health_check_needs_no_token_and_no_leader,
           test_health_watch_sends_each_change)
