@@ -22,6 +22,7 @@
 #define DATADIR_DAMAGED_LOG_PATH "raft/damaged.log"
 #define DATADIR_AWAITED_PATH "raft/awaited"   /* raftd/members/arrivals.h */
 #define DATADIR_COPIED_PATH "raft/copied"     /* raftd/members/copy_mark.h */
+#define DATADIR_DIFFERS_PATH "raft/differs"   /* raftd/health/health.h */
 #define DATADIR_FOUNDING_PATH "raft/founding" /* raftd/members/founding.h */
 #define DATADIR_SEEDS_PATH "raft/seeds"       /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"

@@ -102,7 +102,7 @@ static void open_replication(struct raftd *raftd)
                                        .feed = raftd->feed,
                                        .peers = raftd->peers,
                                        .consensus = raftd->consensus,
-                                       .conditions = &raftd->health.own.conditions};
+                                       .conditions = &raftd->health.suspected};
     struct snapshot_in_options in = {.loop = raftd->loop,
                                      .feed = raftd->feed,
                                      .consensus = raftd->consensus,
@@ -112,6 +112,7 @@ static void open_replication(struct raftd *raftd)
     raftd->repair = (struct repair){raftd->loop, raftd->consensus, raftd->peers, raftd->feed};
     raftd->health =
         (struct health){raftd->loop, raftd->config, raftd->consensus, raftd->peers, raftd->feed};
+    health_open(&raftd->health);
     raftd->changes = changes_new(&changes);
     raftd->snapshot_out = replicate.snapshots = snapshot_out_new(&out);
     raftd->snapshot_in = snapshot_in_new(&in);
@@ -239,15 +240,17 @@ void raftd_flush(struct raftd *raftd)
         give_back_space(raftd);
     disk_space_update(&raftd->disk_space, raftd->loop, health == PROTO_STATUS_NO_SPACE);
     update_health(raftd, health);
-    uint32_t without_data = conditions_with(raftd->health.own.conditions, NO_DATA);
-    if (without_data)
-        snapshot_out_stop_all(raftd->snapshot_out, conditions_first(without_data)->text);
+    uint32_t doubts = conditions_with(raftd->health.suspected, NO_SNAPSHOT);
+    if (doubts)
+        snapshot_out_stop_all(raftd->snapshot_out, conditions_first(doubts)->text);
     handover_flush(raftd);
     changes_flush(raftd->changes);
     founding_flush(&raftd->founding);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
-    leases_flush(raftd->leases, raftd->key_budget, !raftd->arrivals.awaited && !without_data);
+    leases_flush(raftd->leases, raftd->key_budget,
+                 !raftd->arrivals.awaited &&
+                     !conditions_with(raftd->health.own.conditions, NO_DATA));
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out),
                          snapshot_out_keep_bytes(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);

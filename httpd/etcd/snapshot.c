@@ -122,6 +122,10 @@ void snapshot_serve(struct request *request)
         call_fail(call, &etcd_no_permission);
         return;
     }
+    if (conditions_with(request->front->availability.conditions, NO_DATA)) {
+        call_fail_status(call, PROTO_STATUS_DAMAGED); /* etcdctl would retry UNAVAILABLE forever */
+        return;
+    }
     call->read = (struct read){
         .is_local = true, .key = (const uint8_t *)"", .key_bytes = 1, .answer = on_read};
     reads_add(request->front->reads, request);

@@ -21,22 +21,23 @@ enum clients {
 
 /* These apply at once, whatever the state of the other members is. */
 enum effect {
-    NO_DATA = 1 << 0, /* no read, watch, backup, snapshot or result comes from this store */
-    NO_LEAD = 1 << 1, /* a leader hands over (raftd/handover.h) */
-    NO_LEAD_IF_LASTING = 1 << 2, /* the same, but later each time */
-    MAY_RECUR = 1 << 3, /* short spells add up, and clients return only a while after the last */
+    NO_DATA = 1 << 0,            /* no read, watch, backup or result comes from this store */
+    NO_SNAPSHOT = 1 << 1,        /* a copy of this store would count as a second vote for it */
+    NO_LEAD = 1 << 2,            /* a leader hands over (raftd/handover.h) */
+    NO_LEAD_IF_LASTING = 1 << 3, /* the same, but later each time */
+    MAY_RECUR = 1 << 4, /* short spells add up, and clients return only a while after the last */
 
-    FAILS_READYZ = 1 << 4, /* of the HTTP API */
-    FAILS_QUORUM = 1 << 5, /* etcd's /health, and linearizable_read in its /readyz */
-    FAILS_STORE = 1 << 6,  /* etcd's /health, also with serializable=true */
-    FAILS_LIVEZ = 1 << 7,  /* the same, and etcd's /livez: a kubelet restarts the node */
-    FAILS_GRPC = 1 << 8,   /* grpc.health.v1, which liveness probes use, too */
-    FAILS_WAIT = 1 << 9,   /* conure-repl wait, although the node is ready */
+    FAILS_READYZ = 1 << 5, /* of the HTTP API */
+    FAILS_QUORUM = 1 << 6, /* etcd's /health, and linearizable_read in its /readyz */
+    FAILS_STORE = 1 << 7,  /* etcd's /health, also with serializable=true */
+    FAILS_LIVEZ = 1 << 8,  /* the same, and etcd's /livez: a kubelet restarts the node */
+    FAILS_GRPC = 1 << 9,   /* grpc.health.v1, which liveness probes use, too */
+    FAILS_WAIT = 1 << 10,  /* conure-repl wait, although the node is ready */
     FAILS_READINESS = FAILS_READYZ | FAILS_QUORUM,
     FAILS_PROBES = FAILS_READINESS | FAILS_GRPC,
 
-    ALARM_NOSPACE = 1 << 10, /* etcd's alarms */
-    ALARM_CORRUPT = 1 << 11, /* also fails etcd's /health, and data_corruption in its /readyz */
+    ALARM_NOSPACE = 1 << 11, /* etcd's alarms */
+    ALARM_CORRUPT = 1 << 12, /* also fails etcd's /health, and data_corruption in its /readyz */
 };
 
 enum {

@@ -1,5 +1,7 @@
 #include "raftd/health/health.h"
 
+#include "common/datadir.h"
+#include "common/file.h"
 #include "common/logger.h"
 #include "common/timeouts.h"
 #include "proto/message.h"
@@ -83,7 +85,7 @@ static void measure_others(struct health *health)
     health->quorum_sync_ms = UINT64_MAX - (voters ? quorum_index(speeds, voters) : 0);
 }
 
-/* A member forgets its verdict when it restarts, and one of release 0.6 finds none itself. */
+/* A member finds no verdict itself if it is of release 0.6, or does not hear a whole quorum. */
 void health_on_report(struct health *health, uint64_t from, const struct peer_state *state)
 {
     reports_add(&health->reports, consensus_membership(health->consensus), from, state,
@@ -146,13 +148,14 @@ void health_on_cluster_left(struct health *health)
 {
     memset(&health->reports, 0, sizeof(health->reports));
     health->own.applied_index = health->own.mark_index = health->lost_index = 0;
+    health->has_differed = false;
 }
 
 uint64_t health_mismatch_index(const struct health *health)
 {
     const struct report *own = reports_of(&health->reports, self_of(health));
     if (health->own.conditions & IS(state_differs))
-        return own->verdict_index;
+        return MAX(own->verdict_index, 1);
     return health->own.conditions & IS(state_disputed) ? own->dispute_index : health->lost_index;
 }
 
@@ -160,26 +163,40 @@ uint64_t health_mismatch_index(const struct health *health)
 
 #define MISMATCH (IS(state_differs) | IS(state_disputed))
 
-static uint32_t check_state(const struct health *health)
+void health_open(struct health *health)
 {
-    const struct report *own = reports_of(&health->reports, self_of(health));
+    health->has_differed = file_is_present(DATADIR_DIFFERS_PATH);
+}
+
+/* An operator decides a dispute by stopping the wrong member. */
+static uint32_t check_state(const struct health *health, const struct report *own)
+{
     if (health->lost_index)
         return IS(data_lost);
-    if (own->differs)
+    if (own->verdict_index ? own->differs : health->has_differed)
         return IS(state_differs);
-    return condition_if(own->dispute_index &&
-                            loop_now_ms(health->loop) - own->dispute_ms >= HEALTH_DISPUTE_MS,
+    if (!own->dispute_index)
+        return 0;
+    const struct report *opponent = reports_of(&health->reports, own->opponent);
+    bool is_decided = opponent->differs || (opponent->state.conditions & IS(state_differs));
+    return condition_if(!is_decided &&
+                            loop_now_ms(health->loop) <= opponent->arrived_ms + HEALTH_DISPUTE_MS,
                         IS(state_disputed));
 }
 
-static void log_state(const struct health *health)
+/* If the file cannot be written, the verdict only ends with this process. */
+static void record_state(const struct health *health, uint32_t changed)
 {
     const struct condition *found = conditions_first(health->own.conditions & MISMATCH);
     if (found)
         logger_error("state_differs", "index=%llu code=%s reason=\"%s\"",
                      (unsigned long long)health_mismatch_index(health), found->code, found->text);
-    else if (!health->lost_index)
+    else if ((changed & IS(state_differs)) && !health->lost_index)
         logger_info("state_agrees", "%s", "");
+    if (health->own.conditions & IS(state_differs))
+        (void)file_replace("raft.differs", DATADIR_DIFFERS_PATH, "", 0);
+    else
+        (void)file_unlink("raft.differs", DATADIR_DIFFERS_PATH);
 }
 
 static uint32_t check_storaged(const struct health *health)
@@ -233,14 +250,18 @@ static void report(struct health *health)
 
 void health_flush(struct health *health, uint32_t found, bool has_caught_up)
 {
-    found |= check_state(health) | check_storaged(health) |
+    const struct report *own = reports_of(&health->reports, self_of(health));
+    found |= check_state(health, own) | check_storaged(health) |
              check_pace(health, found & IS(disk_full), has_caught_up) |
              condition_if(!consensus_has_leader(health->consensus), IS(no_leader));
+    health->suspected = found;
+    if (loop_now_ms(health->loop) < own->dispute_ms + HEALTH_DISPUTE_MS)
+        found &= ~IS(state_disputed);
     uint32_t changed = found ^ health->own.conditions;
     health->own.conditions = found;
     health->others = judge_others(health);
     if (changed & MISMATCH)
-        log_state(health);
+        record_state(health, changed);
     /* A node that is left alone is its own quorum. */
     bool must_report = health->others != OTHERS_NONE || health->newest_index || (found & MISMATCH);
     if (must_report && (changed || !loop_timer_is_set(&health->timer)))

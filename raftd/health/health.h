@@ -13,7 +13,7 @@
 #define HEALTH_REPORT_MS 500u
 /* An older report says nothing about the present, because a link can fail in one direction. */
 #define HEALTH_REPORT_MS_MAX (4 * (uint64_t)HEALTH_REPORT_MS)
-/* Two members may disagree for so long before the report of a third one is missed. */
+/* A dispute is shown if no third member decides it for so long, and ends if the opponent is as long silent. */
 #define HEALTH_DISPUTE_MS 5000u
 
 /* The caller sets the first five members, and all others to zero. */
@@ -25,6 +25,7 @@ struct health {
     struct feed *feed;
 
     struct peer_state own; /* the next report, with the conditions */
+    uint32_t suspected;    /* these, and a dispute that a third member may be about to decide */
     enum availability_others others;
     uint64_t differences; /* how often another member has reported a wrong state */
 
@@ -32,9 +33,12 @@ struct health {
     struct pace pace;
     uint64_t quorum_sync_ms, newest_index; /* as in struct pace_facts */
     uint64_t lost_index;                   /* of the entry that the leader contradicts */
+    bool has_differed;                     /* at the start, according to DATADIR_DIFFERS_PATH */
     struct loop_timer timer;               /* not set: a report is due */
 };
 
+/* Recalls the verdict on this node, because the quorum that has found it may be incomplete now. */
+void health_open(struct health *health);
 /* Call at turn end, with the conditions that other modules have found. */
 void health_flush(struct health *health, uint32_t found, bool has_caught_up);
 

@@ -62,13 +62,23 @@ static const struct ballot *find_majority(const struct ballot *ballots, uint32_t
     return NULL;
 }
 
-/* A member that is known to differ casts no doubt on another one. */
-static bool is_disputed(const struct ballot *ballot, const struct ballot *ballots, uint32_t count)
+/* A member that is known to differ casts no doubt on another one. Of the rest, the one that has reported
+ * last is the most likely to be running. */
+static void note_dispute(const struct ballot *own, const struct ballot *ballots, uint32_t count,
+                         uint64_t index, uint64_t now_ms)
 {
+    const struct report *opponent = NULL;
     for (uint32_t i = 0; i < count; i++)
-        if (!ballots[i].row->differs && !agree(ballot, &ballots[i]))
-            return true;
-    return false;
+        if (!ballots[i].row->differs && !agree(own, &ballots[i]) &&
+            (!opponent || ballots[i].row->arrived_ms > opponent->arrived_ms))
+            opponent = ballots[i].row;
+    if (!opponent)
+        return;
+    own->row->opponent = opponent->member;
+    if (!own->row->dispute_index) {
+        own->row->dispute_index = index;
+        own->row->dispute_ms = now_ms;
+    }
 }
 
 static void set_verdict(struct report *row, uint64_t index, bool differs)
@@ -96,12 +106,10 @@ static void judge(struct reports *reports, const struct membership *members, uin
         struct report *row = ballots[i].row;
         if (index < row->verdict_index)
             continue;
-        if (right) {
+        if (right)
             set_verdict(row, index, !agree(&ballots[i], right));
-        } else if (!row->dispute_index && is_disputed(&ballots[i], ballots, count)) {
-            row->dispute_index = index;
-            row->dispute_ms = now_ms;
-        }
+        else
+            note_dispute(&ballots[i], ballots, count, index, now_ms);
     }
 }
 

@@ -25,6 +25,7 @@ struct report {
     bool differs;           /* from a quorum, at that index */
     /* The first disagreement after the verdict on which no quorum has decided; the index is 0 without one. */
     uint64_t dispute_index, dispute_ms;
+    uint64_t opponent; /* the member with which it has last disagreed */
 };
 
 /* It begins as zeros. */

@@ -371,7 +371,8 @@ static void on_opened(void *context, enum bus_end end, uint16_t type, struct wir
 void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
 {
     struct buffer body = {0};
-    if (out->stream || out->has_met_damage || conditions_with(*out->options.conditions, NO_DATA))
+    if (out->stream || out->has_met_damage ||
+        conditions_with(*out->options.conditions, NO_SNAPSHOT))
         return;
     const struct receiver *receiver = receiver_of(out, member);
     if (!receiver->index && loop_now_ms(out->options.loop) < receiver->until_ms)

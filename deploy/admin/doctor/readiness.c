@@ -73,7 +73,8 @@ static const struct advice
     for_slow_node = {"monitoring.md#sick-nodes", THEN "Compare its disk, CPU and network with those of "
         "the other nodes."},
     for_see_log = {LOG, THEN "Look at its last lines in the log."},
-    for_keep_data = {REPLACE, THEN "Move the data directory of this node away, and keep it."},
+    for_keep_data = {"clustering.md#replace-only-the-data", THEN "Make sure that all other members run."
+        THEN "Move the data directory of this node away, and keep it."},
     for_keep_all_data = {"damage.md#members-with-different-data", THEN "Keep the data of all members. Start those "
         "that are down, so that a quorum can decide."},
     for_initial_token = {"security.md#initial-token",

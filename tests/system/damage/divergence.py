@@ -14,7 +14,7 @@ from support.lib.cluster import Cluster, one_host
 from support.lib.etcd_clients import Grpc
 from support.lib.http_client import request
 from support.lib.testing import run_tests
-from support.lib.timing import wait_for
+from support.lib.timing import PATIENCE_S, wait_for
 from system.damage import files
 
 BUILD = sys.argv.pop(1)
@@ -79,15 +79,19 @@ class Divergence(unittest.TestCase):
         transfer = f"{BUILD}/conure-repl", f"--data-dir={leader.data}", "transfer", bad.name
         wait_for("a refusal", lambda: b"its data differs" in subprocess.run(transfer, capture_output=True).stderr)
         other.wait_until("it knows, too", lambda: f"event=state_differs node_id={bad.name}" in other.output())
+        save = "etcdctl", f"--endpoints={bad.etcd}", "snapshot", "save", self.cluster.folder / "saved"
+        self.assertIn(b"corrupt cluster", subprocess.run(save, capture_output=True, timeout=PATIENCE_S).stderr)
 
-        leader.stop()  # from now on, only the memory of `other` tells the two apart
-        bad.stop()
+        for node in leader, bad, other:
+            node.stop()
         bad.spawn()
         self.check_excluded(bad)
+        other.spawn()
         self.check_healthy(other)
 
         falsify(bad)
         self.check_healthy(bad, other)
+        self.assertFalse((bad.data / "raft/differs").exists())
 
     def test_leader_is_outvoted_when_the_third_member_returns(self):
         bad, second, third = self.begin(3)

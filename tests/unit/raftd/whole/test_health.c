@@ -79,6 +79,29 @@ START_TEST(test_leader_that_differs_hands_over_and_serves_nothing)
 }
 END_TEST
 
+static bool sends_snapshot(void)
+{
+    world_settle();
+    snapshot_out_begin(raftd.snapshot_out, OTHER + 1);
+    return snapshot_out_receiver(raftd.snapshot_out);
+}
+
+START_TEST(test_disputed_state_is_not_copied_until_the_opponent_has_stopped)
+{
+    world_start(3);
+    world_advance(HEALTH_REPORT_MS_MAX);
+    ck_assert(sends_snapshot());
+    for (unsigned i = 0; i < 3; i++) {
+        report_hash(OTHER, 1);
+        ck_assert(!sends_snapshot());
+        world_advance(HEALTH_DISPUTE_MS);
+    }
+    world_advance(1);
+    ck_assert(sends_snapshot());
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_member_that_differs_is_no_successor)
 {
     world_start(3);
@@ -185,6 +208,7 @@ UNIT_MAIN("health", test_lone_node_has_no_others_and_probes_nothing,
           test_lag_is_measured_against_the_others,
           test_leader_that_differs_hands_over_and_serves_nothing,
           test_member_that_differs_is_no_successor,
+          test_disputed_state_is_not_copied_until_the_opponent_has_stopped,
           test_only_the_verdict_of_this_release_is_believed,
           test_slow_leader_hands_over_to_a_faster_quorum_and_later_each_time,
           test_leader_without_httpd_hands_over_to_a_member_with_one,
