@@ -38,7 +38,8 @@ struct scrub {
 
     /* The scrub that runs. */
     enum phase phase;
-    bool must_begin; /* again, after the step that runs */
+    bool must_begin;  /* again, after the step that runs */
+    bool had_cluster; /* before the hard state was read */
     uint64_t id, began_ms, step_began_ms;
     struct scrub_report found; /* SCRUB_CLEAN until something is found */
     struct log_scrub log;
@@ -110,7 +111,7 @@ static int read_hard_state(void *context)
 static void on_hard_state(void *context, int code)
 {
     struct scrub *scrub = context;
-    if (code == -ENOENT && !consensus_cluster_number(scrub->consensus))
+    if (code == -ENOENT && (!scrub->had_cluster || !consensus_cluster_number(scrub->consensus)))
         code = 0; /* a new node has nothing to remember */
     if (code)
         note(scrub, file_is_damaged(code) ? SCRUB_DAMAGED : SCRUB_FAILED, scrub->error.text);
@@ -128,6 +129,7 @@ static void on_hard_state(void *context, int code)
 
 static void step_hard_state(struct scrub *scrub)
 {
+    scrub->had_cluster = consensus_cluster_number(scrub->consensus) != 0;
     submit(scrub, read_hard_state, on_hard_state);
 }
 
