@@ -45,7 +45,9 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     stream->revision = head.applied;
     stream->compacted = head.oldest;
     feed_on_applied(front->feed, head.applied, changes_epoch(front));
-    duplex_allow(&stream->duplex, stream->asked_bytes);
+    size_t bytes = stream->asked_bytes;
+    stream->asked_bytes = 0;
+    duplex_allow(&stream->duplex, bytes);
     feed_on_applied(front->feed, head.applied, changes_epoch(front));
 }
 
@@ -54,8 +56,12 @@ static void ask_revision(struct duplex *duplex, size_t bytes)
     struct watch_stream *stream = stream_of(duplex);
     if (stream->rpc || loop_timer_is_set(&stream->retry_timer))
         return;
-    stream->asked_bytes = bytes;
-    stream->revision_min = writes_acknowledged(duplex->front);
+    uint64_t acknowledged = writes_acknowledged(duplex->front);
+    /* A retry keeps its revision, or a node that lags would never reach it. */
+    if (!stream->asked_bytes || acknowledged < stream->revision_min) {
+        stream->asked_bytes = bytes;
+        stream->revision_min = acknowledged;
+    }
     const struct watch nothing = {.from = stream->revision_min,
                                   .filter = WATCH_NOTHING,
                                   .wait_ms = stream->revision_min ? HTTPD_STALE_READ_MS_MAX : 0,
