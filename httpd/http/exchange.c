@@ -215,6 +215,8 @@ void exchange_on_body(struct exchange *exchange, bool is_end)
         request->has_whole_body = is_end;
         if (request->on_body)
             request->on_body(request);
+        if (request->is_sent_away)
+            exchange_wake(request);
     } else if (is_end) {
         complete(exchange);
     }
@@ -343,13 +345,21 @@ static void answer(struct exchange *exchange)
         reset(exchange, NGHTTP2_INTERNAL_ERROR);
 }
 
+/* Go's client cancels its watches for good if a retried stream is refused before it has sent its message again. */
+static bool delays_refusal(const struct exchange *exchange)
+{
+    return exchange->request.is_sent_away && exchange->is_served && !exchange->body_bytes &&
+           !exchange->request.has_whole_body &&
+           http2_now_ms(http2_of(exchange)) < exchange->started_ms + HTTPD_CHECK_MS;
+}
+
 void exchange_continue(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
     struct http2 *http2 = http2_of(exchange);
     if (exchange->is_checking)
         follow_head(exchange);
-    if (request_has_answer(request) && !exchange->is_answering) {
+    if (request_has_answer(request) && !exchange->is_answering && !delays_refusal(exchange)) {
         exchange->sent_ms = http2_now_ms(http2);
         answer(exchange);
     }
@@ -415,6 +425,8 @@ void exchange_check(struct exchange *exchange)
     bool is_receiving = request->state == REQUEST_AUTHORIZED && !request->has_whole_body;
     if (is_receiving && now_ms >= exchange->started_ms + body_ms)
         refuse(exchange, HTTP_REQUEST_TIMEOUT, "timed out while reading the request body");
+    if (request->is_sent_away)
+        exchange_wake(request);
     /* The client does not take the answer, or it has the answer and does not end the body. */
     if (exchange_unread_ms(request) < HTTPD_SEND_MS_MAX || exchange_is_patient(exchange))
         return;

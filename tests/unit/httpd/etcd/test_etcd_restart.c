@@ -230,6 +230,18 @@ START_TEST(test_etcd_clients_are_sent_away_without_raftd)
     ask_anew(&client, &call, "/grpc.health.v1.Health/Check");
     ck_assert(call.has_head && client.last_id < 0);
 
+    /* A stream is refused only after its first message. */
+    http2_call_open(&waiting, &client, "/etcdserverpb.Watch/Watch", NULL);
+    http2_call_free(&call);
+    http2_call_open(&call, &client, "/grpc.health.v1.Health/Check", NULL);
+    http2_call_send(&call, "\0\0\0\0\0", 5, true);
+    HTTP2_WAIT_FOR(&client, call.has_ended);
+    ck_assert(!waiting.has_ended && client.last_id < 0);
+    http2_call_send(&waiting, "\0\0\0\0\0", 5, false);
+    HTTP2_WAIT_FOR(&client, waiting.has_ended);
+    ck_assert_uint_eq(waiting.code, NGHTTP2_REFUSED_STREAM);
+    http2_call_free(&waiting);
+
     struct asker asker = {
         .fd = fixture_begin(&fixture, "GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")};
     WAIT_UNTIL(receive(&asker) == 0, (void)0);
