@@ -24,13 +24,15 @@ static bool follow_disk(struct pace *pace, const struct pace_facts *facts)
     return pace_sync_ms(pace) >= facts->late_ms && facts->now_ms < pace->late_until_ms;
 }
 
-/* Returns whether reads time out. A target stays until it is reached, or no member reports it any more. */
+/* Returns whether reads time out. A target stays until it is reached, or the others report less. */
 static bool follow_others(struct pace *pace, const struct pace_facts *facts)
 {
     if (facts->now_ms - pace->updated_ms >=
         facts->late_ms) /* raftd has hung, perhaps to save a vote */
         pace->punctual_ms = pace->target_ms = facts->now_ms;
     pace->updated_ms = facts->now_ms;
+    if (!facts->newest_index && facts->applied_index < pace->target_index)
+        return false; /* a saturated link also delays the reports, but the lag goes on */
     if (facts->applied_index >= pace->target_index || facts->newest_index < pace->target_index) {
         if (facts->applied_index >= facts->newest_index ||
             facts->now_ms - pace->target_ms < facts->read_ms)

@@ -19,7 +19,7 @@ struct pace_facts {
     bool is_disk_full;
     uint64_t
         quorum_sync_ms; /* a quorum of other members needs no longer; UINT64_MAX: there is none */
-    uint64_t newest_index; /* that another member has applied */
+    uint64_t newest_index; /* that another member has applied; 0: all are silent */
 };
 
 /* It begins as zeros. */

@@ -108,8 +108,10 @@ START_TEST(test_lag_has_three_causes)
     ck_assert_uint_eq(after(0), IS(store_stalled));
     facts.is_disk_full = true;
     ck_assert_uint_eq(after(0), IS(disk_stalled));
-    facts.newest_index = 0; /* the member that was ahead is gone */
+    facts.newest_index = 0; /* the reports pause */
     ck_assert_uint_eq(after(0), 0);
+    facts.newest_index = 1;
+    ck_assert_uint_eq(after(0), IS(disk_stalled));
 }
 END_TEST
 
