@@ -18,6 +18,7 @@ from clients import HERE, Go
 from support.lib.timing import exceeds
 
 TARGET_S = 5
+SLOW = "disk_slow", "log_full", "falling_behind", "far_behind"  # these keep their clients until reads time out
 CASE_S = 400  # only a hang exceeds it
 UNSHARE = "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"
 PROGRAMS = "go", "haproxy", "etcd", "etcdctl", "strace", "tc", "mkfs.ext4"
@@ -53,10 +54,10 @@ def cell(result, client):
     return f"**{text}**" if seconds is None or seconds > TARGET_S else text
 
 
-def has_failed(program, result):
+def has_failed(name, program, result):
     """What etcd does is only reported."""
     return "error" in result or program == "conure" and (any(result["losses"].values()) or any(
-        seconds is None or exceeds(seconds, TARGET_S) for seconds in result["seconds"].values()))
+        seconds is None or name not in SLOW and exceeds(seconds, TARGET_S) for seconds in result["seconds"].values()))
 
 
 def run_isolated(script, build, folder, *arguments):
@@ -74,7 +75,7 @@ def run_case(build, parent, case):
     result = run_isolated("case.py", build, folder)
     words = [f"{client} {cell(result, client)}" for client in result.get("seconds", {})]
     words += [f"shows {' '.join(result['codes'])}"] if result.get("codes") else []
-    words += [f"FAILED {result.get('error', '')} (see {folder})"] * has_failed(case[2], result)
+    words += [f"FAILED {result.get('error', '')} (see {folder})"] * has_failed(case[0], case[2], result)
     print(f"{folder.name}: {'; '.join(words)}", flush=True)
     return result
 
@@ -114,7 +115,7 @@ def main():
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = dict(zip(cases, pool.map(lambda case: run_case(options.build, parent, case), cases)))
     print_table(results)
-    failures = sum(has_failed(case[2], result) for case, result in results.items())
+    failures = sum(has_failed(case[0], case[2], result) for case, result in results.items())
     if failures or options.keep:
         print(f"\n{failures} of {len(cases)} cases failed; the logs are in {parent}")
     else:

@@ -26,21 +26,20 @@ LEGEND = f"""
 
 def client_bounds(delays, client):
     """The most failed writes and reads, and whether the lease may end."""
-    is_on_slow_node, writes = client in delays, MANY if "leader" in delays else FEW
-    if len(delays) == 1 and not is_on_slow_node:  # a slow leader hands over
-        writes = 2 * FEW if "leader" in delays else FEW
-    if 5 in delays.values():  # a request that waits for such a sync times out
-        if len(delays) > 1:
-            return REQUESTS, REQUESTS, False
-        return writes, REQUESTS if is_on_slow_node else FEW, is_on_slow_node and client == "leader"
-    if 2 in delays.values():  # a slow node can lag by more than the time limit of a read
-        return writes, REQUESTS if is_on_slow_node else FEW, False
-    return FEW, FEW, False
+    is_on_slow_node, seconds = client in delays, max(0 if delay == "stalls" else delay for delay in delays.values())
+    if seconds < 2:
+        return FEW, FEW, False
+    reads = REQUESTS if is_on_slow_node else FEW  # a slow node can lag by more than the time limit of a read
+    if len(delays) > 1:
+        return MANY if seconds < 5 else REQUESTS, reads, False
+    if client == "leader" and is_on_slow_node:  # it serves nothing while it saves its vote for the successor
+        return MANY, reads, seconds == 5
+    return 2 * FEW if "leader" in delays else FEW, reads, False
 
 
 def violations(cell, result):
     delays, losses = CELLS[cell], []
-    elections = 0 if "leader" not in delays else 6 if 5 in delays.values() else 2
+    elections = 0 if "leader" not in delays else len(delays) + 1 if "stalls" in delays.values() else 2
     counts = [("elections", result["elections"], elections)]
     for name, client in result["clients"].items():
         writes, reads, may_lose_lease = client_bounds(delays, name)
