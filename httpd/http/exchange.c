@@ -345,7 +345,7 @@ static void answer(struct exchange *exchange)
         reset(exchange, NGHTTP2_INTERNAL_ERROR);
 }
 
-/* Go's client cancels its watches for good if a retried stream is refused before it has sent its message again. */
+/* Go's client cancels its watches permanently if a retried stream is refused before it has sent its message again. */
 static bool delays_refusal(const struct exchange *exchange)
 {
     return exchange->request.is_sent_away && exchange->is_served && !exchange->body_bytes &&
