@@ -4,6 +4,7 @@
 #include "storaged/tree/bulk.h"
 
 #include "common/buffer.h"
+#include "common/entropy.h"
 #include "common/file.h"
 #include "storaged/tree/pager.h"
 #include "storaged/tree/state_hash.h"
@@ -16,7 +17,6 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define TRANSACTION 1u
 #define WRITE_BYTES (1u << 20)
 
 struct level {
@@ -72,7 +72,7 @@ static int bulk_close_pages(struct bulk *bulk, uint32_t pages)
 static void level_open(struct level *level, enum page_type type, struct bytes separator)
 {
     memset(level->page, 0, PAGE_BYTES);
-    page_begin(level->page, type, 0, TRANSACTION, 0);
+    page_begin(level->page, type, 0, 0, 0);
     if (separator.length)
         memcpy(level->separator, separator.bytes, separator.length);
     level->separator_bytes = separator.length;
@@ -82,9 +82,10 @@ static void level_open(struct level *level, enum page_type type, struct bytes se
 static int level_write(struct bulk *bulk, unsigned at, struct page_ref *ret_ref)
 {
     uint8_t *page = buffer_reserve(&bulk->out, PAGE_BYTES);
-    *ret_ref = (struct page_ref){bulk->pages, TRANSACTION};
+    *ret_ref = (struct page_ref){bulk->pages, bulk->meta.transaction};
     memcpy(page, bulk->levels[at].page, PAGE_BYTES);
     wire_store_u64(page + 8, bulk->pages);
+    wire_store_u64(page + 16, bulk->meta.transaction);
     page_seal(page, 1);
     return bulk_close_pages(bulk, 1);
 }
@@ -141,10 +142,10 @@ static int bulk_add_run(struct bulk *bulk, struct tree_record *record, struct pa
     memcpy(run + (record->is_plain ? 0 : PAGE_HEADER_BYTES), record->value.bytes,
            record->value.length);
     if (!record->is_plain) {
-        page_begin(run, PAGE_OVERFLOW, bulk->pages, TRANSACTION, pages);
+        page_begin(run, PAGE_OVERFLOW, bulk->pages, bulk->meta.transaction, pages);
         page_seal(run, pages);
     }
-    *ret_ref = (struct page_ref){bulk->pages, TRANSACTION};
+    *ret_ref = (struct page_ref){bulk->pages, bulk->meta.transaction};
     return bulk_close_pages(bulk, pages);
 }
 
@@ -226,6 +227,8 @@ int bulk_begin(struct bulk **ret_bulk, const char *path, enum bulk_target target
         return error_set_errno(error, code, "cannot create %s", path);
     }
     bulk->meta.version = format == BULK_PLAIN_RUNS ? PAGE_FORMAT_PLAIN_RUNS : 1;
+    /* After a lost write, a block may still have the same page of the file that this one replaces. */
+    bulk->meta.transaction = (uint32_t)entropy_number() | 1u;
     bulk->pages = bulk->written_pages = PAGE_METAS;
     bulk_begin_tree(bulk);
     *ret_bulk = bulk;
@@ -310,7 +313,6 @@ static int bulk_write_meta(struct bulk *bulk, const struct bulk_end *end)
 {
     struct meta *meta = &bulk->meta;
     uint8_t pages[PAGE_METAS * PAGE_BYTES] = {0};
-    meta->transaction = TRANSACTION;
     meta->pages = bulk->pages;
     meta->keys = bulk->keys;
     meta->applied_index = end->applied_index;
@@ -321,7 +323,7 @@ static int bulk_write_meta(struct bulk *bulk, const struct bulk_end *end)
         memcpy(meta->configuration, end->configuration.bytes, end->configuration.length);
     if (getrandom(meta->store_id, sizeof(meta->store_id), 0) != (ssize_t)sizeof(meta->store_id))
         return -EIO;
-    meta_encode(pages + TRANSACTION % PAGE_METAS * PAGE_BYTES, meta);
+    meta_encode(pages + meta->transaction % PAGE_METAS * PAGE_BYTES, meta);
     return file_write_at("bulk.meta.write", bulk->fd, pages, sizeof(pages), 0);
 }
 

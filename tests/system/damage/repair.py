@@ -378,6 +378,20 @@ class Alone(unittest.TestCase):
         self.assertRegex(done.stderr, "not ready: .*page .* of store/conure.db")
         self.assertNotEqual(done.returncode, 0)
 
+    def test_page_of_an_earlier_restored_file_is_not_served(self):
+        source, old, new = self.enterContext(Node(BUILD)), Node(BUILD), Node(BUILD)
+        fill(source)
+        for node, value in (old, "value 1"), (new, "value 2"):
+            self.addCleanup(node.close)
+            source.put("other/9", value)
+            source.shell("backup", node.folder / "backup")
+            node.restore(node.folder / "backup")
+        data = files.read_from_disk(files.store_of(old))
+        number, = (each for each in files.pages_by_kind(data)["keys"] if b"value 1" in files.page_of(data, each))
+        files.write_to_disk(files.store_of(new), number, files.page_of(data, number))
+        new.spawn().wait_until("it serves", lambda: new.get("account"))
+        self.assertEqual(request(new.http, "GET /kv/other/9")[0], 500)
+
     def test_drops_a_damaged_log_that_it_no_longer_needs(self):
         node = self.enterContext(Node(BUILD))
         fill(node)
