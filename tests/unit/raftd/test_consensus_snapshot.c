@@ -1,4 +1,4 @@
-/* Snapshots, pauses, and what is wrong on the disk. */
+/* Snapshots, pauses, saved votes, and what is wrong on the disk. */
 #include "tests/unit/injected_clock.h"
 #include "tests/unit/raftd/consensus_node.h"
 
@@ -201,7 +201,90 @@ START_TEST(test_consensus_impossible_term_on_the_disk_is_reported)
 }
 END_TEST
 
-UNIT_MAIN("consensus_snapshot", test_consensus_roles_do_not_end_because_of_a_pause,
+/* ---- one vote in a term ---- */
+
+/* The candidate's log is the newest, so only an earlier vote is a reason to refuse. */
+static bool grants_vote(uint64_t candidate)
+{
+    sent_last = (struct raft_message){0};
+    consensus_message(consensus, &(struct raft_message){.type = RAFT_VOTE,
+                                                        .from = candidate,
+                                                        .to = self(),
+                                                        .term = 5,
+                                                        .index = 2000,
+                                                        .log_term = 5});
+    ck_assert_int_eq(sent_last.type, RAFT_VOTE_REPLY);
+    ck_assert_uint_eq(sent_last.to, candidate);
+    return sent_last.ok;
+}
+
+static void expect_vote_after_crash(uint64_t stored_index)
+{
+    crash_and_reopen();
+    ck_assert_int_eq(place(stored_index, stored_index ? 5 : 0), CONSENSUS_FEED);
+    ck_assert(!grants_vote(OTHER));
+    ck_assert(grants_vote(LEADER));
+}
+
+START_TEST(test_consensus_keeps_its_vote_after_a_crash)
+{
+    enter_cluster();
+    ck_assert(grants_vote(LEADER));
+    expect_vote_after_crash(0);
+    teardown();
+}
+END_TEST
+
+START_TEST(test_consensus_keeps_its_vote_after_a_snapshot)
+{
+    enter_cluster();
+    ck_assert(grants_vote(LEADER));
+    begin_install(1000, 5);
+    ck_assert_int_eq(place(1000, 5), CONSENSUS_FEED);
+    ck_assert(!grants_vote(OTHER));
+    expect_vote_after_crash(1000);
+    teardown();
+}
+END_TEST
+
+START_TEST(test_consensus_keeps_its_vote_after_a_crash_during_an_installation)
+{
+    enter_cluster();
+    ck_assert(grants_vote(LEADER));
+    begin_install(1000, 5);
+    expect_vote_after_crash(0);
+    begin_install(1000, 5);
+    expect_vote_after_crash(1000);
+    teardown();
+}
+END_TEST
+
+START_TEST(test_consensus_keeps_its_vote_after_the_repair_of_its_log)
+{
+    enter_cluster();
+    ck_assert(grants_vote(LEADER));
+    begin_install(1000, 5); /* only a node that knows another voter repairs itself */
+    ck_assert_int_eq(place(1000, 5), CONSENSUS_FEED);
+    ck_assert_int_eq(append(LEADER, 5, 1000, 5, 3, 0), 0);
+    wait_persisted(1003);
+    ck_assert_int_eq(system("truncate --no-create --size=100 raft/*1001.log"), 0);
+    crash_and_reopen();
+    ck_assert_int_eq(place(1000, 5), CONSENSUS_FEED);
+    ck_assert_ptr_nonnull(consensus_log_damage(consensus));
+    begin_install(1003, 5);
+    ck_assert_int_eq(place(1003, 5), CONSENSUS_FEED);
+    ck_assert_ptr_null(consensus_log_damage(consensus));
+    ck_assert(!grants_vote(OTHER));
+    expect_vote_after_crash(1003);
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("consensus_snapshot", test_consensus_keeps_its_vote_after_a_crash,
+          test_consensus_keeps_its_vote_after_a_snapshot,
+          test_consensus_keeps_its_vote_after_a_crash_during_an_installation,
+          test_consensus_keeps_its_vote_after_the_repair_of_its_log,
+          test_consensus_roles_do_not_end_because_of_a_pause,
           test_consensus_snapshot_replaces_the_log_after_installation,
           test_consensus_failed_snapshot_does_not_change_the_log,
           test_consensus_continues_after_a_crash_before_an_installation_ends,
