@@ -21,8 +21,10 @@ static struct log *own_log(void)
 
 static void grow_beyond(uint64_t bytes)
 {
-    while (log_bytes(own_log()) <= bytes)
+    for (uint64_t written = 0; log_bytes(own_log()) <= bytes; written += ENTRY_BYTES) {
+        ck_assert_msg(written <= bytes, "the log has lost entries without a checkpoint");
         ck_assert_uint_eq(status_of(call_propose(1, ENTRY_BYTES)), PROTO_STATUS_OK);
+    }
 }
 
 /* Without a turn of the loop, which would undo consensus_keep_after. */
@@ -62,11 +64,12 @@ START_TEST(test_kept_entries)
 {
     world_start(1);
     grow_beyond(SEGMENT_BYTES);
-    uint64_t end = own_log()->oldest->last_index, missing;
-    while ((missing = end + LIMIT_LOG_KEPT_ENTRIES - 1 - storaged.applied_index))
+    uint64_t end = own_log()->oldest->last_index, last = end + LIMIT_LOG_KEPT_ENTRIES - 1;
+    for (uint64_t index = storaged.applied_index; index < last; index += LIMIT_BATCH_RECORDS_MAX)
         ck_assert_uint_eq(
-            status_of(call_propose((unsigned)MIN(missing, LIMIT_BATCH_RECORDS_MAX), 1)),
+            status_of(call_propose((unsigned)MIN(last - index, LIMIT_BATCH_RECORDS_MAX), 1)),
             PROTO_STATUS_OK);
+    ck_assert_uint_eq(storaged.applied_index, last);
     compact(UINT64_MAX);
     ck_assert_uint_eq(log_first_index(own_log()), 1);
     ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_OK);
@@ -117,6 +120,23 @@ START_TEST(test_tight_disk_keeps_no_entries_for_followers)
     expect_bytes(SEGMENT_BYTES);
     ck_assert_uint_le(count_recycled(), 1); /* of two; the writer may need one as its spare */
     ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+/* After a power loss, storaged needs all entries since its checkpoint (invariant 6). */
+START_TEST(test_applied_entries_stay_until_a_checkpoint_has_them)
+{
+    world_start(1);
+    grow_beyond(2 * SEGMENT_BYTES);
+    uint64_t end = own_log()->oldest->last_index;
+    disk_free_bytes = LIMIT_DISK_TIGHT_BYTES - 1;
+    storaged.durable_index = end - 1;
+    world_advance(2000);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+    storaged.durable_index = end;
+    world_advance(2000);
+    ck_assert_uint_eq(log_first_index(own_log()), end + 1);
     world_stop();
 }
 END_TEST
@@ -192,8 +212,10 @@ static int count_sync(int fd)
 
 static int hold_rename(const char *from, const char *to)
 {
-    if (!is_in_loop() && !strcmp(to, "raft/hard_state"))
-        ck_assert(!sem_post(&has_arrived) && !sem_wait(&may_rename));
+    if (!is_in_loop() && !strcmp(to, "raft/hard_state")) {
+        ck_assert(!sem_post(&has_arrived));
+        WAIT_UNTIL(!sem_trywait(&may_rename), usleep(1000));
+    }
     return file_layer_system.rename(from, to);
 }
 
@@ -210,7 +232,8 @@ static void begin_slow_compaction(void)
     loop_syncs = 0;
     consensus_compact(raftd.consensus);
     ck_assert_uint_eq(loop_syncs, 0);
-    ck_assert(!sem_wait(&has_arrived));
+    ck_assert(raftd.consensus->compaction.job.is_submitted);
+    WAIT_UNTIL(!sem_trywait(&has_arrived), usleep(1000));
     is_held = true;
 }
 
@@ -218,10 +241,7 @@ START_TEST(test_writes_continue_while_a_compaction_waits_for_the_disk)
 {
     begin_slow_compaction();
     const struct call *call = call_propose(1, 1);
-    while (call->status == PENDING) {
-        loop_turn(raftd.loop, 1);
-        (void)members_reply();
-    }
+    WAIT_UNTIL(call->status != PENDING, (loop_turn(raftd.loop, 1), (void)members_reply()));
     ck_assert_uint_eq(call->status, PROTO_STATUS_OK);
     ck_assert_uint_eq(log_first_index(own_log()), 1);
     ck_assert(!sem_post(&may_rename));
@@ -300,6 +320,7 @@ END_TEST
 
 UNIT_MAIN("log_limits", test_kept_entries, test_kept_bytes_and_recycled_segments,
           test_tight_disk_keeps_no_entries_for_followers, test_entries_in_memory,
+          test_applied_entries_stay_until_a_checkpoint_has_them,
           test_entries_stay_until_an_absent_member_has_them,
           test_entries_for_an_absent_member_are_limited_and_leave_space_for_the_history,
           test_full_disk_removes_entries_without_a_checkpoint, test_size_of_a_state_file,

@@ -97,8 +97,7 @@ static void round_trip(struct bus_client *client)
     if (bus_call(client, PROTO_RAFT_STATUS, status_request_message(&(struct status_request){0}),
                  now_ms + 1, on_round_trip, &has_ended))
         return;
-    while (!has_ended)
-        loop_turn(raftd.loop, 1);
+    WAIT_UNTIL(has_ended, loop_turn(raftd.loop, 1));
 }
 
 static uint64_t work_done(void)
@@ -117,9 +116,9 @@ void world_settle(void)
         for (unsigned i = 0; i < FRONTS_MAX; i++)
             if (fronts[i].in_flight)
                 round_trip(fronts[i].client);
-        while (core()->persisted_index < core()->terms.last_index ||
-               raftd.consensus->compaction.job.is_submitted)
-            loop_turn(raftd.loop, 1);
+        WAIT_UNTIL(core()->persisted_index >= core()->terms.last_index &&
+                       !raftd.consensus->compaction.job.is_submitted,
+                   loop_turn(raftd.loop, 1));
         round_trip(feed_storaged(raftd.feed));
         quiet = members_reply() || work_done() != before ? 0 : quiet + 1;
     }
@@ -166,8 +165,7 @@ static struct front *free_front(void)
                                          .on_down = ignore};
     ck_assert_int_eq(bus_client_new(&front->client, &options, NULL), 0);
     buffer_free(&body);
-    while (!bus_client_is_up(front->client))
-        loop_turn(raftd.loop, 1);
+    WAIT_UNTIL(bus_client_is_up(front->client), loop_turn(raftd.loop, 1));
     return front;
 }
 
@@ -304,8 +302,7 @@ void world_start(unsigned count)
     raftd.hello = hello_of(PROTO_ROLE_RAFTD, 5, config.node_id);
     storaged_start();
     ck_assert_msg(!raftd_open(&raftd, &error), "%s", error.text);
-    while (!storaged.applied_index)
-        loop_turn(raftd.loop, 1);
+    WAIT_UNTIL(storaged.applied_index, loop_turn(raftd.loop, 1));
     world_settle();
     for (unsigned number = OTHER; number <= count; number++)
         ck_assert_uint_eq(status_of(call_join(number)), PROTO_STATUS_OK);
@@ -328,8 +325,7 @@ void world_restart(void)
     close_raftd();
     raftd = (struct raftd){.loop = raftd.loop, .config = &config, .hello = raftd.hello};
     ck_assert_msg(!raftd_open(&raftd, &error), "%s", error.text);
-    while (!bus_client_is_up(feed_storaged(raftd.feed)))
-        loop_turn(raftd.loop, 1);
+    WAIT_UNTIL(bus_client_is_up(feed_storaged(raftd.feed)), loop_turn(raftd.loop, 1));
 }
 
 void world_stop(void)

@@ -43,6 +43,7 @@ START_TEST(test_count_is_exact_although_keys_change_meanwhile)
     const struct live_size *size = &store->live_size;
     unsigned steps = 0;
     for (bool has_more = true; has_more; steps++) {
+        ck_assert_uint_le(steps, KEYS / LIVE_SIZE_STEP_KEYS);
         has_more = live_size_step(store);
         for (unsigned i = 0; i < 300; i++)
             change(store, (uint32_t)random_next());
@@ -93,8 +94,8 @@ static bool make_no_progress(void *store)
 
 static void count_all(void)
 {
-    while (!harness_status(&harness).quota.is_counted)
-        ;
+    WAIT_UNTIL(!harness.storaged.quota.count.is_queued, (void)harness_status(&harness));
+    ck_assert(harness_status(&harness).quota.is_counted);
     ck_assert_uint_eq(harness_status(&harness).quota.used_bytes, total);
 }
 
