@@ -50,6 +50,22 @@ START_TEST(test_log_reads_entries_that_are_not_written_yet)
 }
 END_TEST
 
+/* The second entry waits while the first is written. */
+START_TEST(test_log_reports_only_the_written_batch_as_durable)
+{
+    enter_folder();
+    ck_assert_int_eq(open_log(0, 0), 0);
+    append(1, 20);
+    log_flush(log_open_now);
+    append(1, 20);
+    WAIT_UNTIL(durable, loop_turn(loop, 100));
+    ck_assert_uint_eq(durable, 1);
+    sync_all();
+    log_close(log_open_now);
+    leave_folder();
+}
+END_TEST
+
 START_TEST(test_log_has_several_segments_and_is_compacted)
 {
     uint64_t term = 0;
@@ -528,6 +544,7 @@ END_TEST
 
 UNIT_MAIN("log", test_log_entries_are_read_back_from_memory_and_after_reopen,
           test_log_reads_entries_that_are_not_written_yet,
+          test_log_reports_only_the_written_batch_as_durable,
           test_log_has_several_segments_and_is_compacted, test_log_uses_removed_segments_again,
           test_log_truncates_at_any_index,
           test_log_truncates_the_largest_record_in_an_empty_segment,
