@@ -61,7 +61,7 @@ START_TEST(test_https_serves_curl_and_the_shell)
 }
 END_TEST
 
-/* httpd keeps the head of an answer until the body follows (httpd/http/encrypted.h). */
+/* The head must not wait for a body. test_channel checks that without measuring a time. */
 START_TEST(test_https_answers_without_a_body_at_once)
 {
     double total_s = 0;

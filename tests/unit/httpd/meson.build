@@ -23,6 +23,7 @@ foreach path : [
 ]
   name = fs.name(path)
   test(name, executable(name, path + '.c', dependencies: [httpd_dep, check],
+    link_args: name == 'test_channel' ? '-Wl,--wrap=send' : [],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
 foreach path : [

@@ -318,6 +318,42 @@ START_TEST(test_channel_loses_nothing_if_the_client_is_slow)
 }
 END_TEST
 
+static int last_send_flags;
+
+__typeof__(send) __real_send, __wrap_send;
+ssize_t __wrap_send(int fd, const void *bytes, size_t length, int flags)
+{
+    last_send_flags = flags;
+    return __real_send(fd, bytes, length, flags);
+}
+
+/* After MSG_MORE, TCP keeps the bytes for 200 ms unless more follow. A record has up to 16 KiB. */
+START_TEST(test_channel_sends_the_end_of_a_response_at_once)
+{
+    static const size_t sizes[][2] = {{100, 0}, {100, 100}, {16384, 0}, {16385, 0}, {32768, 0}};
+    static uint8_t bytes[32768];
+    int room = 4 * sizeof(bytes);
+    begin();
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
+        struct pair pair;
+        size_t head = sizes[i][0], body = sizes[i][1];
+        pair_open(&pair, SERVED);
+        ck_assert(!setsockopt(pair.server.fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof(room)));
+        ck_assert_int_eq(pair_finish_greeting(&pair), 0);
+        for (size_t at = 0; at < head + body;) {
+            const struct iovec parts[] = {{bytes, head - at}, {bytes, body}};
+            last_send_flags = 0;
+            ssize_t count = channel_send(&pair.server, parts, 2);
+            ck_assert_int_gt(count, 0);
+            at += (size_t)count;
+            ck_assert_int_eq(last_send_flags, MSG_NOSIGNAL | (at < head + body ? MSG_MORE : 0));
+        }
+        pair_close(&pair);
+    }
+    end();
+}
+END_TEST
+
 /* The requests arrive together, and the socket tells of them only once. */
 START_TEST(test_channel_says_that_it_has_received_more)
 {
@@ -365,4 +401,5 @@ UNIT_MAIN("channel", test_channel_names_a_certificate_that_is_not_utf8,
           test_channel_tells_the_client_that_it_may_use_http2,
           test_channel_reads_the_name_of_the_client,
           test_channel_loses_nothing_if_the_client_is_slow,
+          test_channel_sends_the_end_of_a_response_at_once,
           test_channel_says_that_it_has_received_more)
