@@ -293,6 +293,8 @@ MUTANTS = [
          "    packet->store = node->store;\n"
          "    packet->store.configuration = node->raft.configuration;"),
     ]),
+    # The next seven change only the simulator's model of a disk and a store. They prove that its checks notice such a
+    # loss, and nothing about raftd or storaged. README.md names the tests of the real code.
     ("a wiped disk under the old number", "wiped disk", [
         ("    node->incarnation++;\n"
          "    node->is_running = true;",
@@ -357,6 +359,7 @@ MUTANTS = [
          "        node->checkpoint.applied_term = before.applied_term;\n"
          "    }\n"),
     ]),
+    # These change the core again, except the last one, which changes the simulator's client.
     ("followers wait although the process of the leader has ended", "dead leader", [
         ("    raft->timeout_base_ms = quick_timeout_ms(raft->timing);\n",
          ""),
