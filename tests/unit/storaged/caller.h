@@ -52,7 +52,6 @@ UNUSED static struct wire_reader caller_call(struct caller *caller, uint16_t typ
                                              const struct buffer *body, uint16_t reply_type)
 {
     caller_send(caller, type, body);
-    loop_again(caller->harness.storaged.loop); /* the call leaves at the end of a turn */
     HARNESS_UNTIL(&caller->harness, caller->answer.is_there);
     return answer_body(&caller->answer, reply_type);
 }

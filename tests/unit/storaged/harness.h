@@ -18,9 +18,7 @@
 #include <errno.h>
 
 #define HARNESS_WAIT_MS TIMING_PATIENCE_MS
-#ifndef HARNESS_TURN_MS
-#define HARNESS_TURN_MS 20 /* each call may wait this long before it is sent */
-#endif
+#define HARNESS_TURN_MS 20
 
 struct harness {
     struct storaged storaged;
@@ -156,6 +154,7 @@ UNUSED static void harness_call(struct harness *harness, struct bus_client *clie
     *answer = (struct answer){.harness = harness};
     uint64_t deadline_ms = clock_monotonic_ms() + HARNESS_WAIT_MS;
     ck_assert_int_eq(bus_call(client, type, body, deadline_ms, answer_take, answer), 0);
+    loop_again(harness->storaged.loop); /* the call is sent only at the end of a turn */
     harness->calls++;
     buffer_free(body);
 }

@@ -1,5 +1,4 @@
 /* Receiving a snapshot on a small disk. The files in store/ share `disk_bytes`. */
-#define HARNESS_TURN_MS 1
 #include "tests/unit/storaged/harness.h"
 
 #include "common/file.h"
