@@ -32,7 +32,8 @@ def reword(program):
     """Capitals keep the length of a sentence. The compiler may have copied a short one, which is then missed."""
     for sentence in sentences():
         capitals = re.sub(r"%[.*\d]*l*[a-z]|(.)", lambda found: found[1].upper() if found[1] else found[0], sentence)
-        program = re.sub(rb"(?<![ -~])" + re.escape(sentence.encode()) + b"\0", capitals.encode() + b"\0", program)
+        text = re.escape(sentence.encode())  # a pattern that begins with a literal is found much faster
+        program = re.sub(b"%b(?<![ -~]%b)\0" % (text, text), capitals.encode() + b"\0", program)
     return program
 
 
