@@ -22,7 +22,7 @@ enabled_units() {
 }
 
 inside() {
-    export CCACHE_DEPEND=1
+    export CCACHE_DEPEND=1 CCACHE_DIR="$HOME/.cache/ccache" # debhelper builds with an empty HOME
     if [ "${1:-}" = --nightly ]; then unit=unit options=""; else unit=common options=noopt; fi
     cd /source
     apt-get update -qq
