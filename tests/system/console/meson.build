@@ -22,6 +22,7 @@ foreach name : [
   'test_transfer',
 ]
   test('console_' + name, find_program(name + '.py'), suite: name in always ? 'console_basics' : 'console',
+    priority: name == 'test_transfer' ? 10 : 0, # it is long, and would run alone at the end
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
