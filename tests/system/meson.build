@@ -89,8 +89,9 @@ heavy = [
   'test_scan_of_all_keys_delays_no_write',
   'test_snapshot_join_idle_and_busy',
 ]
-# Cases without a short version. `long_cases` runs them.
-only_nightly = ['test_idle_shell_reports_nothing', 'test_failover_is_not_caused_by_a_large_entry_on_a_slow_network']
+# Cases without a short version, or for which CI has `robustness` and the cluster simulator. `long_cases` runs them.
+only_nightly = ['test_idle_shell_reports_nothing', 'test_failover_is_not_caused_by_a_large_entry_on_a_slow_network',
+  'test_chaos_three_nodes_that_forward_stay_linearizable']
 # The longest tests start first.
 priorities = {
   'test_slow': 50,
