@@ -52,10 +52,11 @@ ALL = {
 }
 NIGHTLY = {
     "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments", setup="nightly"),
-    "load": Part("nightly", without="faults bench models mutants analyzer fuzzers packages programs", packages=SYSTEM,
-                 setup="nightly"),
+    "load": Part("nightly", without="faults bench models memtable mutants analyzer fuzzers packages programs",
+                 packages=SYSTEM, setup="nightly"),
     "bench": Part("bench", packages="quick system browser", setup="nightly"),
     "models": Part("models", packages="git", setup="nightly"),
+    "memtable": Part("memtable", packages="", build="build-sanitize", setup="nightly"),
     "mutants": Part("mutants", packages="", setup="nightly"),
     "analyzer": Part("analyzer", packages="lint", setup="nightly"),
     "fuzzers": Part("fuzzers", packages="fuzzers", build="build-fuzz", setup="nightly"),

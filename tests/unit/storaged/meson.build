@@ -101,15 +101,14 @@ foreach name : ['test_compact', 'test_pager', 'test_rot', 'test_scrub', 'test_sp
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_PLAIN_RUNS': '1'})
 endforeach
 # The same in a store with a memtable (storaged/tree/memtable.h), except tests without a store and
-# those that choose the format themselves.
+# those that choose the format themselves. CI runs the short ones that compare the store with a model.
+model_names = ['test_change_log', 'test_change_times', 'test_eval', 'test_random_scans', 'test_store', 'test_transaction', 'test_view']
 foreach name : programs.keys()
   if name in ['test_archive_model', 'test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
               'test_memory', 'test_pager', 'test_rot', 'test_slow_clients', 'test_text_search', 'test_tree']
     continue
   endif
-  is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults',
-                     'test_install_space', 'test_past', 'test_past_pages']
-  test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged', 'thorough'], timeout: 120,
+  test(name + '_memtable', programs[name], suite: name in model_names ? ['unit', 'storaged', 'thorough'] : ['nightly', 'memtable'], timeout: 600,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach
 test('test_archive_model_nightly', programs['test_archive_model'], suite: ['nightly', 'models'], timeout: 1800,
