@@ -178,6 +178,20 @@ int file_read_direct(const char *point, int fd, void *bytes, size_t length, uint
     return code;
 }
 
+bool file_is_damaged(int code)
+{
+    static const int damage[] = {
+        EBADMSG, EPROTO,  EFBIG, /* a wrong checksum, version or length */
+        ENOENT,  ENODATA,        /* the file is missing or truncated */
+        EIO,     EILSEQ,         /* the device fails, or its own checksum */
+        EUCLEAN, EBADE,          /* the file system is corrupt */
+    };
+    for (unsigned i = 0; i < sizeof(damage) / sizeof(*damage); i++)
+        if (code == -damage[i])
+            return true;
+    return false;
+}
+
 int file_write_at(const char *point, int fd, const void *bytes, size_t length, uint64_t offset)
 {
     struct iovec part = {.iov_base = (void *)(uintptr_t)bytes, .iov_len = length};

@@ -44,10 +44,7 @@ int file_read_at(const char *point, int fd, void *bytes, size_t length, uint64_t
 int file_open_direct(const char *point, const char *path, int *ret_fd);
 int file_read_direct(const char *point, int fd, void *bytes, size_t length, uint64_t offset);
 /* Whether this error of opening, reading or checking a file says that its content is lost. */
-static inline bool file_is_damaged(int code)
-{
-    return code < 0 && code != -EMFILE && code != -ENFILE && code != -ENOMEM && code != -EACCES;
-}
+bool file_is_damaged(int code);
 int file_write_at(const char *point, int fd, const void *bytes, size_t length, uint64_t offset);
 /* Writes at most 1024 parts. May change `parts`. */
 int file_write_parts_at(const char *point, int fd, struct iovec *parts, int parts_count,

@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/limits.h"
+#include "proto/contracts/applied_file.h"
 #include "proto/contracts/backup_file.h"
 #include "proto/raft/apply.h"
 #include "raftd/disk/hard_state.h"
@@ -46,6 +47,7 @@ static int open_log(struct survey *survey, struct error *error)
     struct log_options options = {.loop = survey->loop,
                                   .previous_index = state->compacted_index,
                                   .previous_term = state->compacted_term,
+                                  .applied_index = applied_file_read().index,
                                   .on_durable = on_durable,
                                   .on_failed = on_failed};
     uint64_t torn_bytes;
@@ -72,6 +74,7 @@ static int survey_open(struct survey *survey, const struct config *config, const
 
 static void survey_close(struct survey *survey)
 {
+    log_seal(survey->log);
     log_close(survey->log);
     loop_free(survey->loop);
     buffer_free(&survey->entries);

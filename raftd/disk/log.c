@@ -101,6 +101,11 @@ uint64_t log_last_index(const struct log *log)
     return log->last_index;
 }
 
+void log_newest_path(const struct log *log, char into[SEGMENT_NAME_BYTES])
+{
+    segment_path(into, log->newest ? log->newest->header.first_index : log->last_index + 1);
+}
+
 uint64_t log_last_term(const struct log *log)
 {
     return log->last_term;

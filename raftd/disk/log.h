@@ -7,9 +7,8 @@
  *
  * A crash can leave an incomplete write at the end of the newest file, a torn tail. log_open
  * removes it and reports its size. Everything else that is wrong with the files is damage: log_open
- * refuses it with file and offset, and changes nothing. If the disk damaged the last batch that was
- * ever written, this looks like a torn tail. raftd notices it if storaged has applied one of these
- * entries (consensus_on_store_status). */
+ * refuses it with file and offset, and changes nothing. A damaged last batch looks like a torn tail,
+ * unless a seal (log_seal) or `applied_index` shows that it was complete. */
 #pragma once
 
 #include "common/histogram.h"
@@ -25,6 +24,8 @@ struct log_options {
     uint8_t cluster_id[16];
     /* The last entry that may be missing, because the log was compacted up to it; 0 and 0: none. */
     uint64_t previous_index, previous_term;
+    uint64_t
+        applied_index; /* storaged has applied this entry, so none up to it is torn; 0: unknown */
     /* A batch is durable; this is its last entry. Called from the event loop. */
     void (*on_durable)(void *context, uint64_t index, uint64_t term);
     /* The disk has no space for another segment (log_is_disk_full). Called after each attempt; the
@@ -40,6 +41,8 @@ struct log_options {
  * cluster) or another negative errno. */
 int log_open(struct log **ret_log, const struct log_options *options, uint64_t *ret_torn_bytes,
              struct error *error);
+/* Before log_close: leaves a record that calls the last entries durable. The next log_open removes it. */
+void log_seal(struct log *log);
 /* Waits for the writer and stops it. Entries that were not flushed are lost, as in a crash. */
 void log_close(struct log *log);
 
@@ -52,6 +55,7 @@ int log_create_file(const uint8_t cluster_id[16], uint64_t previous_index, uint6
 
 uint64_t log_first_index(const struct log *log); /* last + 1 if empty */
 uint64_t log_last_index(const struct log *log);
+void log_newest_path(const struct log *log, char into[SEGMENT_NAME_BYTES]);
 uint64_t log_last_term(const struct log *log);
 /* As of log_open: the terms of all entries, and the indices of the two newest CONFIGURATION entries
  * (0: none). */

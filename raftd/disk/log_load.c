@@ -8,9 +8,12 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-/* What follows the last record of the newest segment, unless it is only zeros. */
+#define BLOCK_BYTES 4096u
+
+/* What follows the last record of the newest segment, up to the blocks that have only zeros. */
 struct tail {
     uint64_t bytes;
     bool is_torn;
@@ -51,6 +54,13 @@ static bool was_durable(const uint8_t *bytes, uint64_t length, uint32_t seed, ui
 static bool is_zero(const uint8_t *bytes, uint64_t length)
 {
     return length == 0 || (bytes[0] == 0 && !memcmp(bytes, bytes + 1, length - 1));
+}
+
+static uint64_t length_without_zero_blocks(const uint8_t *bytes, uint64_t length)
+{
+    while (length && is_zero(bytes + length - MIN(length, BLOCK_BYTES), MIN(length, BLOCK_BYTES)))
+        length -= MIN(length, BLOCK_BYTES);
+    return length;
 }
 
 /* The zeros that the writer adds after each batch. */
@@ -95,14 +105,15 @@ static int segment_scan(struct log *log, struct segment *segment, const uint8_t 
     segment->used_bytes = at;
     segment->last_crc = previous_crc;
     log->last_index = index - 1;
-    if (is_zero(bytes + at, segment->file_bytes - at))
+    ret_tail->bytes = length_without_zero_blocks(bytes + at, segment->file_bytes - at);
+    if (!ret_tail->bytes)
         return 0;
     if (!is_newest)
         return fail_damage(error, segment, at, "a record is broken, and another file follows");
-    if (was_durable(bytes, segment->file_bytes, segment->header.crc, at, index))
-        return fail_damage(error, segment, at, "a record is broken that was already durable");
-    ret_tail->bytes = segment->file_bytes - at;
     ret_tail->is_torn = !has_end(bytes + at, ret_tail->bytes);
+    if ((ret_tail->is_torn && index <= log->options.applied_index) ||
+        was_durable(bytes, segment->file_bytes, segment->header.crc, at, index))
+        return fail_damage(error, segment, at, "a record is broken that was already durable");
     return 0;
 }
 
@@ -162,7 +173,9 @@ static int log_load_segments(struct log *log, const uint64_t *firsts, size_t cou
         segment->fd = -1;
         log_add_segment(log, segment);
         int code = segment_load(log, segment, i + 1 == count, ret_tail, error);
-        if ((code == -EBADMSG || code == -EIO) && log->options.damaged_path)
+        /* No checksum covers the format version. A valid header of another cluster is a mistake. */
+        bool is_foreign = code == -EPROTO && segment->header.first_index;
+        if (file_is_damaged(code) && !is_foreign && log->options.damaged_path)
             memcpy(*log->options.damaged_path, segment->path, sizeof(segment->path));
         uint64_t end = log->last_index;
         log->last_index = end_before;

@@ -4,12 +4,16 @@
 #include "common/ballast.h"
 #include "common/clock.h"
 #include "common/entropy.h"
+#include "common/file.h"
 #include "common/limits.h"
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define SPACE_RETRY_MS 1000u
+/* From the last entry, so that a bad block does not take both. */
+#define SEAL_DISTANCE_BYTES 8192u
 
 /* ---- appending ---- */
 
@@ -151,6 +155,22 @@ void log_begin_segment(struct log *log)
 {
     batch_begin(log, 0, true);
     log_wait_durable(log);
+}
+
+/* Without a sync, which would delay the stop: a lost seal only makes it look like a crash. */
+void log_seal(struct log *log)
+{
+    const struct segment *segment = log->newest;
+    struct record seal = {
+        .kind = ENTRY_CLOCK, .index = RECORD_SEAL_INDEX, .synced_index = log->durable_index};
+    struct buffer bytes = {0};
+    if (!segment_has_space(segment, SEGMENT_END_BYTES + RECORD_HEADER_BYTES) || segment->fd < 0)
+        return;
+    (void)record_encode(&bytes, &seal, segment->header.crc);
+    (void)file_write_at(
+        "log.seal", segment->fd, bytes.bytes, bytes.length,
+        MIN(segment->used_bytes + SEAL_DISTANCE_BYTES, segment->file_bytes - bytes.length));
+    buffer_free(&bytes);
 }
 
 static void log_retry_job(void *context)

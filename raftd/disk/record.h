@@ -17,7 +17,7 @@
  *
  * The synced index distinguishes a torn tail from damage. If a record is broken, and a later record
  * says that the broken one was durable, the disk has damaged it. Otherwise a crash interrupted its
- * write. */
+ * write. After a clean stop, the last record is a seal, which has only this purpose. */
 #pragma once
 
 #include "common/buffer.h"
@@ -29,6 +29,7 @@
 
 #define RECORD_HEADER_BYTES 40u
 #define RECORD_DATA_BYTES_MAX (LIMIT_VALUE_BYTES_CAP + 8192u) /* the longest command */
+#define RECORD_SEAL_INDEX UINT64_MAX
 
 struct record {
     enum entry_kind kind;

@@ -275,7 +275,18 @@ END_TEST
 #define FAULT_TESTS
 #endif
 
-UNIT_MAIN("file", test_file_short_and_interrupted_transfers_are_completed,
+START_TEST(test_file_is_not_damaged_if_only_the_access_fails)
+{
+    static const int others[] = {0,      EPERM,     EACCES, ENOMEM, EMFILE,
+                                 EAGAIN, ETIMEDOUT, ESTALE, EROFS};
+    for (unsigned i = 0; i < sizeof(others) / sizeof(*others); i++)
+        ck_assert(!file_is_damaged(-others[i]));
+    ck_assert(file_is_damaged(-EIO) && file_is_damaged(-ENODATA) && file_is_damaged(-EBADMSG));
+}
+END_TEST
+
+UNIT_MAIN("file", test_file_is_not_damaged_if_only_the_access_fails,
+          test_file_short_and_interrupted_transfers_are_completed,
           test_file_writeback_limits_the_chunks_in_flight,
           test_file_replace_is_complete_and_leaves_no_temporary_file,
           test_datadir_second_lock_names_the_owner,

@@ -18,7 +18,7 @@
 static char folder[] = "/tmp/conure-test-log-XXXXXX";
 static struct loop *loop;
 static struct log *log_open_now;
-static uint64_t durable, torn_bytes;
+static uint64_t durable, torn_bytes, applied_index;
 static int failure, failure_wanted;
 static struct error error;
 
@@ -60,6 +60,7 @@ static inline int open_log(uint64_t previous_index, uint64_t previous_term)
                                   .cluster_id = "test",
                                   .previous_index = previous_index,
                                   .previous_term = previous_term,
+                                  .applied_index = applied_index,
                                   .on_durable = on_durable,
                                   .on_failed = on_failed};
     error.text[0] = '\0';

@@ -280,6 +280,30 @@ START_TEST(test_log_torn_tail_is_removed)
 }
 END_TEST
 
+START_TEST(test_log_last_record_is_not_torn_if_it_was_applied_or_sealed)
+{
+    uint8_t bytes[4096];
+    enter_folder();
+    size_t end = small_log(bytes, sizeof(bytes));
+    for (unsigned is_sealed = 0; is_sealed < 2; is_sealed++) {
+        applied_index = is_sealed ? 0 : 12;
+        for (size_t at = end - record_bytes_of(20); at < end; at += 5) {
+            bytes[at] ^= 0x10;
+            write_log(bytes, sizeof(bytes));
+            ck_assert_int_eq(open_log(0, 0), -EBADMSG);
+            bytes[at] ^= 0x10;
+        }
+        write_log(bytes, sizeof(bytes));
+        ck_assert_int_eq(open_log(0, 0), 0);
+        ck_assert_uint_eq(torn_bytes, 0);
+        append(1, 20); /* is never written, so the seal must not count it */
+        log_seal(log_open_now);
+        log_close(log_open_now);
+    }
+    leave_folder();
+}
+END_TEST
+
 /* A damaged byte is reported with file and offset, and nothing is changed. In the last batch, it
  * may look like a torn tail. The log never returns wrong data. */
 START_TEST(test_log_damaged_byte_is_never_returned)
@@ -549,6 +573,7 @@ UNIT_MAIN("log", test_log_entries_are_read_back_from_memory_and_after_reopen,
           test_log_truncates_at_any_index,
           test_log_truncates_the_largest_record_in_an_empty_segment,
           test_log_compacts_the_largest_record_in_an_empty_segment, test_log_torn_tail_is_removed,
+          test_log_last_record_is_not_torn_if_it_was_applied_or_sealed,
           test_log_damaged_byte_is_never_returned,
           test_log_value_that_looks_like_records_is_ignored, test_log_truncated_file_is_refused,
           test_log_impossible_numbers_are_refused,
