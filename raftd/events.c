@@ -148,7 +148,8 @@ void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant)
 void events_on_entries(struct raftd *raftd, const struct raft_message *message,
                        struct message_list entries)
 {
-    if (consensus_entries(raftd->consensus, message, entries))
+    if (!repair_refuses_entries(&raftd->repair) &&
+        consensus_entries(raftd->consensus, message, entries))
         logger_warning("entries_refused", "index=%llu reason=\"no correct leader sends them\"",
                        (unsigned long long)message->index);
 }

@@ -461,6 +461,8 @@ static void storaged_at_turn_end(void *context)
     if (damage_is_new(&storaged->damage, storaged->store) && storaged->server)
         (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_STORE_DAMAGED,
                               store_damaged_message(&storaged->damage.found));
+    if (storaged->damage.found.text[0])
+        recheck_flush(&storaged->recheck);
     update_quota(storaged);
     if (storaged->has_deferred_fronts && !must_defer_fronts(storaged)) {
         storaged->has_deferred_fronts = false;
@@ -504,6 +506,7 @@ int storaged_listen(struct storaged *storaged, struct error *error)
 void storaged_stop_listening(struct storaged *storaged)
 {
     storaged->scrub_steps.route = (struct bus_route){0};
+    storaged->recheck.install = NULL;
     bus_server_free(storaged->server);
     storaged->server = NULL;
 }

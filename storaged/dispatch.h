@@ -17,6 +17,7 @@
 #include "storaged/serve/lock_waits.h"
 #include "storaged/serve/quota.h"
 #include "storaged/serve/reads.h"
+#include "storaged/serve/recheck.h"
 #include "storaged/serve/scans.h"
 #include "storaged/serve/scrub_steps.h"
 #include "storaged/serve/snapshots.h"
@@ -49,6 +50,7 @@ struct storaged {
     struct lock_waits *lock_waits;
     struct token_calls *token_calls;
     struct scrub_steps scrub_steps;
+    struct recheck recheck;
     struct quota quota;
     struct archive_options archive_options;
     struct archive *archive; /* NULL: backup_dir is not set, or the store is unusable */

@@ -45,6 +45,11 @@ int storaged_create_parts(struct storaged *storaged,
                                               .on_ended = storaged_on_install_ended,
                                               .on_failed = on_install_failed,
                                               .context = storaged});
+    storaged->recheck = (struct recheck){.loop = storaged->loop,
+                                         .worker = storaged->worker,
+                                         .store = storaged->store,
+                                         .damage = &storaged->damage,
+                                         .install = storaged->install};
     return 0;
 }
 

@@ -133,6 +133,8 @@ void consensus_fill_hint(const struct consensus *consensus, struct leader_hint *
 const struct hard_state *consensus_hard_state(const struct consensus *consensus);
 /* Use this instead of hard_state_save: a compaction may be saving an older state. */
 int consensus_save(struct consensus *consensus, const struct hard_state *state);
+/* In WITHOUT_LOG: opens the log again. Returns true if it is intact; the phase is then WAITING. */
+bool consensus_recheck_log(struct consensus *consensus);
 /* NULL in NO_CLUSTER and WITHOUT_LOG, and for a short time in INSTALLING. */
 struct log *consensus_log(const struct consensus *consensus);
 /* What is wrong with the log, whether it is open or not; NULL: nothing. */

@@ -6,6 +6,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
+#include "proto/contracts/applied_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -43,12 +44,22 @@ static void on_log_full(void *context)
     consensus_compact(context);
 }
 
+static void note_damage(struct consensus *consensus, const struct error *damage)
+{
+    char quoted[ERROR_TEXT_BYTES + 8];
+    if (consensus->phase != PHASE_WITHOUT_LOG)
+        logger_error("log_damaged", "reason=%s",
+                     logger_quoted(quoted, sizeof(quoted), damage->text));
+    consensus->damage = *damage;
+}
+
 int consensus_open_log(struct consensus *consensus, struct error *error)
 {
     struct log_options options = {
         .loop = consensus->options.loop,
         .previous_index = consensus->hard_state.compacted_index,
         .previous_term = consensus->hard_state.compacted_term,
+        .applied_index = applied_file_read().index,
         .on_durable = on_durable,
         .on_disk_full = on_log_full,
         .on_failed = on_log_failed,
@@ -57,14 +68,12 @@ int consensus_open_log(struct consensus *consensus, struct error *error)
     };
     uint64_t cut_bytes = 0;
     consensus->damaged_path[0] = '\0';
+    consensus->has_lost_end = false;
     memcpy(options.cluster_id, consensus->hard_state.identity.cluster_id,
            sizeof(options.cluster_id));
     int code = log_open(&consensus->log, &options, &cut_bytes, error);
     if (consensus->damaged_path[0]) {
-        char quoted[ERROR_TEXT_BYTES + 8];
-        logger_error("log_damaged", "reason=%s",
-                     logger_quoted(quoted, sizeof(quoted), error->text));
-        consensus->damage = *error;
+        note_damage(consensus, error);
         return 0;
     }
     if (!code && cut_bytes)
@@ -98,6 +107,41 @@ void consensus_note_replicated(const struct consensus *consensus)
     else if (!file_open("raft.replicated", DATADIR_REPLICATED_PATH, O_WRONLY | O_CREAT, 0600, &fd))
         file_close(fd);
     (void)file_sync_name("raft.replicated", DATADIR_REPLICATED_PATH);
+}
+
+/* With other terms, raft/ or conure.db was replaced, and the hard state may have forgotten a vote. */
+void consensus_check_log_end(struct consensus *consensus, uint64_t stored_index,
+                             uint64_t stored_term)
+{
+    struct log *log = consensus->log;
+    struct error damage;
+    if (consensus->phase != PHASE_WAITING || !log || stored_index <= log_last_index(log) ||
+        stored_term < log_last_term(log) || stored_term > consensus->hard_state.raft.term ||
+        !file_is_present(DATADIR_REPLICATED_PATH))
+        return;
+    (void)error_set(&damage, 0,
+                    "the log in raft/ ends at %llu, but conure.db has applied index %llu",
+                    (unsigned long long)log_last_index(log), (unsigned long long)stored_index);
+    note_damage(consensus, &damage);
+    log_newest_path(log, consensus->damaged_path);
+    log_close(log);
+    consensus->log = NULL;
+    consensus->has_lost_end = true;
+}
+
+bool consensus_recheck_log(struct consensus *consensus)
+{
+    struct error error;
+    if (consensus->phase != PHASE_WITHOUT_LOG || consensus->has_lost_end)
+        return false;
+    int code = consensus_open_log(consensus, &error);
+    if (code) /* the next start reports it */
+        consensus_fail(code, "log");
+    if (!consensus->log)
+        return false;
+    logger_warning("damage_gone", "file=%s", DATADIR_RAFT_PATH);
+    consensus->phase = PHASE_WAITING;
+    return true;
 }
 
 const char *consensus_log_damage(const struct consensus *consensus)

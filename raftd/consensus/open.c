@@ -160,7 +160,7 @@ static int cancel_install(struct consensus *consensus, struct error *error)
     int code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         return error_set_errno(error, code, "cannot write raft/");
-    return consensus->log ? 0 : consensus_open_log(consensus, error);
+    return consensus->log || consensus->damaged_path[0] ? 0 : consensus_open_log(consensus, error);
 }
 
 /* The applied index of storaged shows whether the store was replaced. */
@@ -294,6 +294,7 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
     }
     if (install->is_pending)
         code = end_install(consensus, stored_index, stored_term, error);
+    consensus_check_log_end(consensus, stored_index, stored_term);
     if (!code && consensus->damaged_path[0])
         return start_without_log(consensus, error);
     if (!code)
@@ -383,6 +384,8 @@ void consensus_close(struct consensus *consensus)
         return;
     loop_timer_cancel(consensus->options.loop, &consensus->tick_timer);
     worker_free(consensus->compaction.worker);
+    if (consensus->log)
+        log_seal(consensus->log);
     log_close(consensus->log);
     free(consensus);
 }

@@ -43,6 +43,7 @@ struct consensus {
     struct log *log;
     char damaged_path[SEGMENT_NAME_BYTES]; /* the log cannot be opened because of this file */
     struct error damage;                   /* what is wrong with it */
+    bool has_lost_end;                     /* only the store shows that damage */
     uint64_t random_state;                 /* of consensus_random */
     uint64_t store_durable_index, keep_after_index, keep_bytes;
     struct compaction compaction;
@@ -83,5 +84,8 @@ int consensus_load_membership(struct consensus *consensus, uint64_t index,
 void consensus_expire_invitation(struct consensus *consensus);
 /* Damage that a snapshot can repair is no error: the log stays NULL, and `damaged_path` is set. */
 int consensus_open_log(struct consensus *consensus, struct error *error);
+/* Has the same effect if the store has applied entries that are missing at the end of the log. */
+void consensus_check_log_end(struct consensus *consensus, uint64_t stored_index,
+                             uint64_t stored_term);
 /* Keeps DATADIR_REPLICATED_PATH up to date. */
 void consensus_note_replicated(const struct consensus *consensus);

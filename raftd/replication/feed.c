@@ -145,6 +145,8 @@ static bool feed_begin(struct feed *feed, const struct store_status *status)
     /* The stand-in for an unusable store has no entries, but does not contradict the log. */
     const struct hard_state *state = consensus_hard_state(feed->options.consensus);
     feed->is_unusable = status->health == PROTO_STATUS_DAMAGED && !status->applied_index;
+    if (status->health != PROTO_STATUS_DAMAGED)
+        feed->damage.text[0] = '\0'; /* a new process has found none (storaged/serve/recheck.h) */
     if (!feed->is_unusable && needs_entries_before_log(feed, status->applied_index)) {
         feed->is_unusable = true;
         strcpy(feed->damage.text, DATADIR_TREE_PATH " is older than the first entry of the log");

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
 #include "common/text.h"
@@ -11,6 +12,8 @@
 
 #include <stdio.h>
 #include <sys/param.h>
+
+#define NO_SPACE_TEXT ", for which its disk lacks space. Make room for a second conure.db"
 
 /* ---- the record of repairs ---- */
 
@@ -55,6 +58,20 @@ static void set_needed(struct repair *repair, uint64_t index)
     feed_hold(repair->feed, index != 0);
 }
 
+static void forget_offer(struct repair *repair)
+{
+    set_needed(repair, 0);
+    repair->lacks_space = false;
+}
+
+static void reset(struct repair *repair)
+{
+    forget_offer(repair);
+    repair->transfers = 0;
+    repair->retry_ms = 0;
+    repair->is_stopped = false;
+}
+
 /* A leader refuses if it is damaged itself, or of an earlier release. */
 static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
@@ -65,8 +82,8 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
     if (end != BUS_REPLIED || repair->term != raft->hard_state.term || !damage_for_snapshot(repair))
         return;
     if (type != PROTO_SNAPSHOT_OFFERED || snapshot_wanted_decode(body, &last_index))
-        set_needed(repair, 0);
-    else if (!repair->needed_index)
+        forget_offer(repair);
+    else if (!repair->needed_index && loop_now_ms(repair->loop) >= repair->retry_ms)
         set_needed(repair, MAX(last_index, raft->commit_index));
 }
 
@@ -118,7 +135,7 @@ bool repair_takes(const struct repair *repair, uint64_t index)
 void repair_on_begun(struct repair *repair)
 {
     const char *damage = damage_for_snapshot(repair);
-    if (!damage || !repair->needed_index)
+    if (!damage || !repair->needed_index || repair->lacks_space)
         return;
     repair_record(damage);
     repair->retry_ms = loop_now_ms(repair->loop) +
@@ -126,15 +143,30 @@ void repair_on_begun(struct repair *repair)
     repair->transfers++;
 }
 
+void repair_on_refused(struct repair *repair, uint16_t status)
+{
+    if (!damage_for_snapshot(repair))
+        return;
+    set_needed(repair, 0);
+    repair->lacks_space = status == PROTO_STATUS_NO_SPACE;
+    if (repair->lacks_space)
+        repair->retry_ms = loop_now_ms(repair->loop) + REPAIR_SPACE_MS;
+}
+
 void repair_on_installed(struct repair *repair)
 {
     if (repair->needed_index)
         logger_info("repaired", "with=snapshot");
     feed_on_installed(repair->feed);
-    set_needed(repair, 0);
-    repair->transfers = 0;
-    repair->retry_ms = 0;
-    repair->is_stopped = false;
+    reset(repair);
+}
+
+bool repair_refuses_entries(const struct repair *repair)
+{
+    uint64_t free_bytes;
+    return repair->lacks_space && feed_is_unusable(repair->feed) &&
+           !file_free_bytes("log.space", ".", &free_bytes) &&
+           free_bytes < LIMIT_DISK_TIGHT_BYTES + SEGMENT_BYTES;
 }
 
 /* ---- each turn ---- */
@@ -152,13 +184,27 @@ static void compact_damaged_log(struct repair *repair)
         consensus_compact(repair->consensus);
 }
 
+/* Reading the log blocks the loop, so the pauses grow. */
+static void recheck_log(struct repair *repair)
+{
+    uint64_t now_ms = loop_now_ms(repair->loop);
+    if (consensus_log(repair->consensus) || now_ms < repair->recheck_ms)
+        return;
+    if (repair->rechecks++ && consensus_recheck_log(repair->consensus))
+        feed_request_status(repair->feed);
+    repair->recheck_ms = now_ms + MIN(repair->rechecks * REPAIR_RETRY_MS, REPAIR_RECHECK_MS_MAX);
+}
+
 uint32_t repair_flush(struct repair *repair)
 {
     compact_damaged_log(repair);
-    if (!damage_for_snapshot(repair))
+    if (!damage_for_snapshot(repair)) {
+        reset(repair);
         return condition_if(repair->is_compacting, IS(damaged));
+    }
     if (repair->term != consensus_raft(repair->consensus)->hard_state.term)
-        set_needed(repair, 0);
+        forget_offer(repair);
+    recheck_log(repair);
     if (!repair->is_asking && !loop_timer_is_set(&repair->timer))
         ask(repair);
     return IS(damaged) | condition_if(repair_explain(repair, &(struct reason){""}), IS(repairing));
@@ -174,8 +220,9 @@ bool repair_explain(const struct repair *repair, struct reason *ret_reason)
         repair->is_stopped && (!has_files || !consensus_is_leader(repair->consensus));
     if (is_given_up)
         reason_set(ret_reason, BECAUSE(repairs_stopped), REPAIR_ATTEMPTS_MAX, damage);
-    else if (repair->needed_index || !has_files)
-        reason_set(ret_reason, BECAUSE(repairing), damage);
+    else if (repair->needed_index || repair->lacks_space || !has_files)
+        reason_set(ret_reason, BECAUSE(repairing), repair->lacks_space ? NO_SPACE_TEXT : "",
+                   damage);
     else
         return false;
     return true;

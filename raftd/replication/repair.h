@@ -9,6 +9,10 @@
  * again. The first reply has the leader's last index, and only a snapshot from there on is accepted. So
  * it contains each entry that the node has applied, and each one that it had acknowledged with a log that
  * is lost. No entries are applied meanwhile, because the store would otherwise overtake the snapshot.
+ * They are applied again after a transfer has failed, so that the log can be compacted.
+ *
+ * A read error may pass. So a node without its log opens it again from time to time, and storaged verifies
+ * its store again (storaged/serve/recheck.h).
  *
  * Each repair that begins adds a line to DATADIR_REPAIRS_PATH. After REPAIR_ATTEMPTS_MAX lines, the node
  * asks for no snapshot until an operator deletes the file, because its disk is probably failing.
@@ -24,6 +28,9 @@
 #define REPAIR_ASK_MS 100u
 /* The first transfer may be repeated after this time, which doubles with each further one. */
 #define REPAIR_RETRY_MS 1000u
+/* The pause after the disk lacked space. Further attempts do not count as repairs. */
+#define REPAIR_SPACE_MS 5000u
+#define REPAIR_RECHECK_MS_MAX 30000u
 
 /* The caller sets the first four members, and all others to zero. */
 struct repair {
@@ -37,8 +44,10 @@ struct repair {
     uint64_t needed_index; /* from its first reply; 0: there was none */
     unsigned transfers;    /* that have begun for the present damage */
     uint64_t retry_ms;
-    bool is_stopped;    /* by REPAIR_ATTEMPTS_MAX */
-    bool is_compacting; /* a damaged segment */
+    uint64_t rechecks, recheck_ms; /* of the log: how many there were, and the next one */
+    bool lacks_space;              /* for the last snapshot */
+    bool is_stopped;               /* by REPAIR_ATTEMPTS_MAX */
+    bool is_compacting;            /* a damaged segment */
 };
 
 /* Call at turn end, before the feed is flushed. Returns the conditions damaged and repairing. */
@@ -48,9 +57,12 @@ uint32_t repair_flush(struct repair *repair);
 int repair_answer(const struct repair *repair, struct bus_request *request, bool *ret_is_due);
 /* Whether a snapshot of the present leader with this index repairs the node. */
 bool repair_takes(const struct repair *repair, uint64_t index);
-/* storaged has begun to receive a snapshot, or has installed it. */
+/* storaged has begun to receive a snapshot, has refused a part of it, or has installed it. */
 void repair_on_begun(struct repair *repair);
+void repair_on_refused(struct repair *repair, uint16_t status);
 void repair_on_installed(struct repair *repair);
+/* Whether further entries would fill the disk, because they can be neither applied nor replaced. */
+bool repair_refuses_entries(const struct repair *repair);
 /* Returns true, with a reason, if the node cannot serve clients until it is repaired. */
 bool repair_explain(const struct repair *repair, struct reason *ret_reason);
 /* Adds a line to DATADIR_REPAIRS_PATH, and counts them. */

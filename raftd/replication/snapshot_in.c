@@ -15,6 +15,7 @@ struct snapshot_in {
     struct snapshot_in_options options;
     uint64_t from; /* the member that sends a snapshot; 0: none */
     uint64_t index, term, leader_term;
+    unsigned transfers;         /* changes when one begins or fails */
     LIST_HEAD(, passed) passed; /* calls that storaged has not answered yet */
     bool keeps_log;             /* only the store is being replaced */
     bool must_answer_end;       /* the leader waits for the answer to END */
@@ -28,6 +29,7 @@ struct passed {
     struct snapshot_in *in;
     struct bus_route route;
     uint16_t type;
+    unsigned transfer;
 };
 
 static int answer(const struct bus_route *route, uint16_t status, const char *reason)
@@ -69,8 +71,12 @@ static void on_answered(void *context, enum bus_end end, uint16_t type, struct w
                     (unsigned long long)in->term);
         repair_on_begun(in->options.repair);
     }
-    if (passed->type == PROTO_INSTALL_BEGIN && reply.status == PROTO_STATUS_NO_SPACE)
+    /* After the first refusal, storaged also refuses the chunks that were on their way. */
+    if (is_answer && reply.status != PROTO_STATUS_OK && passed->transfer == in->transfers) {
+        in->transfers++;
         in->from = 0;
+        repair_on_refused(in->options.repair, reply.status);
+    }
     if (passed->type == PROTO_INSTALL_END) {
         if (is_answer)
             memcpy(in->end_reason, reply.reason, sizeof(in->end_reason));
@@ -97,7 +103,7 @@ static int pass_on(struct snapshot_in *in, const struct bus_route *route, uint16
 {
     struct bus_client *client = feed_storaged(in->options.feed);
     struct passed *passed = memory_new_zeroed(1, sizeof(*passed));
-    *passed = (struct passed){.in = in, .route = *route, .type = type};
+    *passed = (struct passed){.in = in, .route = *route, .type = type, .transfer = in->transfers};
     LIST_INSERT_HEAD(&in->passed, passed, link);
     if (!bus_call(client, type, body, loop_now_ms(in->options.loop) + ms_max, on_answered, passed))
         return 0;
@@ -157,6 +163,7 @@ static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *r
         begin.leader_term != raft->hard_state.term || !is_needed(in, begin.index, begin.term))
         return answer(&request->route, PROTO_STATUS_REFUSED,
                       "this node does not need the snapshot, or has another leader");
+    in->transfers++;
     in->from = from;
     in->index = begin.index;
     in->term = begin.term;

@@ -3,7 +3,7 @@
  * It goes on with the pages that it can verify. That is impossible if the file cannot be opened, if an
  * entry needs a damaged page, or if the process had to end for one. The store is then *unusable*.
  * Without other members, the process exits, and says what to do. Otherwise it starts again with an empty
- * stand-in for the store, accepts no front ends, and only waits for a snapshot.
+ * stand-in for the store, accepts no front ends, and waits for a snapshot or for the damage to pass (recheck.h).
  *
  * DATADIR_UNUSABLE_PATH takes the reason from one process to the next. That one removes the file, so
  * another restart tries the store again. */

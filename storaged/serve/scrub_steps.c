@@ -25,7 +25,7 @@ static void reply(const struct scrub_steps *steps, int code)
         (void)error_set(&report.reason, 0, "%s", store_damage(steps->store));
     } else if (code < 0) {
         report.state = SCRUB_FAILED;
-        (void)error_set_errno(&report.reason, code, "cannot open %s", pager_path(steps->pager));
+        (void)error_set_errno(&report.reason, code, "cannot read %s", pager_path(steps->pager));
     }
     bus_reply(&steps->route, PROTO_SCRUB_STEPPED, scrub_report_message(&report));
 }

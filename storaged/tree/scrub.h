@@ -26,8 +26,10 @@ enum { SCRUB_HAS_MORE = 1 };
 /* `is_durable`: the file was synced since it was opened. Otherwise, the meta pages and the free map
  * are left out: a crash may have damaged them, and the first commit replaces them.
  *
- * Returns 0 after the last page, SCRUB_HAS_MORE, -EBADMSG for damage, or the errno of opening the
- * file. The caller ignores the result if a snapshot has replaced the file meanwhile. */
+ * Returns 0 after the last page, SCRUB_HAS_MORE, -EBADMSG for damage, or another errno.
+ * The caller ignores the result if a snapshot has replaced the file meanwhile. */
 int scrub_step(const struct pager *pager, bool is_durable, struct scrub_position *position);
+/* The same for a file that no pager has open. */
+int scrub_step_unopened(const char *path, struct scrub_position *position);
 /* In the event loop, after -EBADMSG: sets pager_damage. */
 void scrub_note_damage(struct pager *pager, const struct scrub_position *position);

@@ -175,7 +175,8 @@ test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', ti
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 repair = find_program('damage/repair.py')
 foreach name, cases : {'repair_store': ['Store'], 'repair_stores': ['SeveralStores'], 'repair_log': ['Log'],
-  'repair_credentials': ['Credentials'], 'repair_others': ['Alone', 'ContinuousBackup']}
+  'repair_credentials': ['Credentials'], 'repair_others': ['Alone', 'ContinuousBackup'],
+  'repair_without_help': ['PassingErrors', 'NoSpace']}
   test(name, repair, suite: 'integration', timeout: 600, depends: binaries, args: [meson.project_build_root(), cases])
 endforeach
 test('divergence', find_program('damage/divergence.py'), suite: 'integration', timeout: 600, depends: binaries,

@@ -108,12 +108,23 @@ def flip_state_hash(node):
     write_to_disk(store_of(node), number, with_checksum(flipped(page_of(data, number), 8 * STATE_HASH + 127)))
 
 
+def offsets_of_records(data):
+    """Those of a segment (raftd/disk/README.md), and the end of the last one."""
+    offsets, index = [64], number_at(data, 16)
+    while offsets[-1] + 40 <= len(data) and number_at(data, offsets[-1] + 16) == index:
+        offsets.append(offsets[-1] + (40 + number_at(data, offsets[-1], "I") + 7) // 8 * 8)
+        index += 1
+    return offsets
+
+
 def pages_of_records(data):
-    """The pages of a segment that are full of records (raftd/disk/README.md), except for the last two."""
-    at, index = 64, number_at(data, 16)
-    while at + 40 <= len(data) and number_at(data, at + 16) == index:
-        at, index = at + (40 + number_at(data, at, "I") + 7) // 8 * 8, index + 1
-    return list(range(at // PAGE - 2))
+    return list(range((offsets_of_records(data)[-1] - 1) // PAGE + 1))
+
+
+def overwrite(path, offset, content):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(content)
 
 
 def crashes_of(nodes):

@@ -3,6 +3,9 @@
 
 usage: repair.py BUILD [CASE...]
 """
+import ctypes
+import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -11,7 +14,7 @@ import unittest
 import files
 from support.lib.cluster import Cluster
 from support.lib.http_client import request
-from support.lib.node import Node
+from support.lib.node import Node, output_of
 from support.lib.process import frozen
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
@@ -21,6 +24,7 @@ TEXT = b"pay 1000 to alice"
 VALUES = {"account": TEXT.decode(), "large": TEXT.decode().ljust(5000, ".")}
 VALUES |= {f"other/{i}": "x" * 900 for i in range(20)}
 ATTEMPTS_MAX = 8
+CLONE_NEWNS = 0x20000
 
 
 def fill(node):
@@ -69,8 +73,11 @@ def identity(node):
 
 
 class Three(unittest.TestCase):
+    def make_cluster(self):
+        return Cluster(BUILD, follower_mode="forward")
+
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(BUILD, follower_mode="forward"))
+        self.cluster = self.enterContext(self.make_cluster())
         first = self.cluster.leader()
         self.leader, self.follower, self.third = (self.cluster.nodes[(first + i) % 3] for i in range(3))
         self.identities = [identity(node) for node in self.cluster.nodes]
@@ -274,6 +281,41 @@ class Log(Three):
         self.third.kill()
         self.leader.put("needs", "the repaired node")
 
+    def test_end_that_only_the_store_remembers(self):
+        node, path = self.follower, files.segments_of(self.follower)[0]
+        node.kill()
+        (node.data / "run/applied").unlink()
+        files.overwrite(path, files.offsets_of_records(path.read_bytes())[-2], bytes(files.PAGE))
+        with frozen(self.leader.pid("raftd"), self.third.pid("raftd")):
+            for _ in range(2):  # the first start must not erase the evidence
+                node.spawn().wait_until("it waits", lambda: "but conure.db has applied" in readiness(node))
+                node.stop()
+        node.spawn()
+        self.wait_until_repaired(node)
+
+    def test_format_version_and_last_page_after_a_clean_stop(self):
+        node = self.follower
+        for count, (offset, content) in enumerate([(8, b"\3"), (64, bytes(files.PAGE - 64))], 1):
+            node.put("last", "v")
+            self.assertEqual(node.get("last"), "v")
+            node.stop()
+            files.overwrite(files.segments_of(node)[-1], offset, content)
+            node.spawn()
+            self.wait_until_repaired(node, count)
+        self.assertIn("a record is broken that was already durable", node.output())
+
+    def test_torn_writes_on_all_nodes_need_no_repair(self):
+        for node in self.cluster.nodes:
+            node.kill()
+        for node in self.cluster.nodes:
+            path = files.segments_of(node)[-1]
+            files.overwrite(path, files.offsets_of_records(path.read_bytes())[-1], b"half of a record")
+            node.spawn()
+        for node in self.cluster.nodes:
+            self.wait_until_repaired(node, 0)
+            self.assertIn("event=log_tail_removed", node.output())
+            self.assertEqual(node.status()["repairs"], 0)
+
     def test_store_that_is_older_than_the_log(self):
         """The first repair lets the log begin later. A store also goes back if its last checkpoint is damaged."""
         node = self.follower
@@ -299,11 +341,11 @@ class Log(Three):
     def test_no_vote_without_the_log(self):
         """Only the damaged node and the stopped leader have the last write, so the third node must not lead."""
         self.third.kill()
-        self.leader.put("last", "v")
-        self.leader.put("account", VALUES["account"])
+        self.leader.put("last", "the last record")
+        self.assertEqual(self.follower.get("last"), "the last record")
         self.leader.kill()
         self.follower.kill()
-        self.damage_log(self.follower)
+        self.assertTrue(files.flip_text(files.segments_of(self.follower)[0], b"the last record"))
         self.follower.spawn()
         self.third.spawn()
         self.follower.wait_until("it waits", lambda: "repairing" in readiness(self.follower))
@@ -313,7 +355,7 @@ class Log(Three):
         self.assertFalse(self.third.is_leader())
         self.leader.spawn()
         self.wait_until_repaired(self.follower)
-        self.assertEqual(self.follower.get("last"), "v")
+        self.assertEqual(self.follower.get("last"), "the last record")
 
     def test_leader_cannot_read_entries_for_a_follower(self):
         self.third.stop()
@@ -329,6 +371,58 @@ class Log(Three):
         self.leader.stop()
         self.leader.start()
         self.assertEqual(self.leader.status()["repairs"], 1)
+
+
+class PassingErrors(Three):
+    """All nodes fail to read a file for a while, as on shared storage."""
+
+    def check_recovery(self, contents):
+        for path, content in contents.items():
+            files.overwrite(path, 0, content)
+        for node in self.cluster.nodes:
+            self.wait_until_repaired(node, 0)
+        self.assertIn("event=damage_gone", "".join(node.output() for node in self.cluster.nodes))
+
+    def test_at_the_start(self):
+        for path_of in files.store_of, lambda node: files.segments_of(node)[0]:
+            for node in self.cluster.nodes:
+                node.kill()
+            contents = {path: path.read_bytes() for path in map(path_of, self.cluster.nodes)}
+            for node in self.cluster.nodes:
+                os.truncate(path_of(node), files.PAGE)
+                node.spawn().wait_until("it waits", lambda: "repairing" in readiness(node))
+            self.check_recovery(contents)
+
+
+class NoSpace(Three):
+    def make_cluster(self):
+        if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.run(["mount", "--make-rprivate", "/"]).returncode:
+            self.skipTest("cannot mount file systems")
+        cluster = Cluster(BUILD, follower_mode="forward", history="1MiB")
+        self.addCleanup(shutil.rmtree, cluster.folder, ignore_errors=True)
+        for node in cluster.nodes:
+            node.data.mkdir()
+            output_of("mount", "-t", "tmpfs", "-o", "mode=0700,size=900m", "tmpfs", node.data)
+            self.addCleanup(output_of, "umount", "--lazy", node.data)
+        return cluster
+
+    def test_log_does_not_fill_the_disk(self):
+        node, value = self.follower, "x" * 1_000_000
+        wait_until_durable(node, max(self.leader.put(f"zz/{i}", value) for i in range(240)))
+        with open(node.data / "filled", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - (100 << 20))
+        rot(node)
+        node.wait_until("the reason", lambda: "its disk lacks space" in readiness(node))
+        wait_until_durable(node, max(self.leader.put("zz/0", value) for _ in range(260)))
+        self.leader.put("account2", "in the damaged leaf")
+        node.wait_until("no space again",
+                        lambda: "event=snapshot_too_large" in node.output().partition("store_unusable")[2])
+        for _ in range(260):
+            self.leader.put("zz/0", value)
+        node.wait_until("space is left", lambda: shutil.disk_usage(node.data).free > 40 << 20)
+        (node.data / "filled").unlink()
+        self.wait_until_repaired(node)
+        self.assertEqual(node.status()["repairs"], 1)
 
 
 class ContinuousBackup(unittest.TestCase):
@@ -366,6 +460,15 @@ class Alone(unittest.TestCase):
         self.assertGreaterEqual(request(node.http, "PUT /kv/account2", body="in the same leaf")[0], 500)
         wait_for("the remedy in the log", lambda: 'remedy="no other member has a copy' in node.output())
         self.assertFalse((node.data / "raft/repairs").exists())
+
+    def test_overwritten_value_is_no_damage_without_a_history(self):
+        node = self.enterContext(Node(BUILD, history=0, has_etcd=False))
+        wait_until_durable(node, fill(node))
+        self.assertTrue(files.flip_text(files.store_of(node), TEXT + b"..."))
+        read_until_noticed(node, "large")
+        node.put("large", "new")
+        node.wait_until("it is intact", lambda: "event=damage_gone" in node.output() and node.is_ready())
+        self.assertEqual((node.get("large"), node.output().count("event=damage_gone")), ("new", 1))
 
     def test_backup_that_breaks_off_names_the_damage(self):
         node = self.enterContext(Node(BUILD))

@@ -91,6 +91,12 @@ void repair_on_begun(struct repair *repair)
     world.repairs_begun++;
 }
 
+void repair_on_refused(struct repair *repair, uint16_t status)
+{
+    (void)repair;
+    ck_assert_uint_ne(status, PROTO_STATUS_OK);
+}
+
 void repair_on_installed(struct repair *repair)
 {
     (void)repair;
