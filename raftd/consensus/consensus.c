@@ -55,7 +55,9 @@ int consensus_load_membership(struct consensus *consensus, uint64_t index,
     if (index <= ret_membership->index)
         return 0;
     int code = log_read(consensus->log, index, index, membership_on_record, &find);
-    return code ? code : find.code;
+    if (code) /* the next start finds the damage, unless the error has passed */
+        consensus_fail(code, "log read");
+    return find.code;
 }
 
 /* The core knows only the member numbers. The addresses are in the entry. */

@@ -18,6 +18,17 @@
 #include <string.h>
 #include <sys/stat.h>
 
+static int add_remedy(int code, struct error *error)
+{
+    if (code != -EBADMSG)
+        return code;
+    struct error cause = *error;
+    return error_set(error, code, "%s; deploy/docs/damage.md has the remedy%s", cause.text,
+                     file_is_present(DATADIR_REPLICATED_PATH)
+                         ? ""
+                         : ", such as conure-launch restore --salvage");
+}
+
 /* ---- the core ---- */
 
 static int load_members(struct consensus *consensus, uint64_t index, struct membership *membership,
@@ -196,7 +207,7 @@ static bool term_on_record(void *context, const struct record *record)
     return false;
 }
 
-/* The term of this entry, which may be the one before the first; 0: it cannot be read. */
+/* The term of this entry, which may be the one before the first. */
 static uint64_t log_term_at(struct consensus *consensus, uint64_t index)
 {
     struct log *log = consensus->log;
@@ -205,7 +216,10 @@ static uint64_t log_term_at(struct consensus *consensus, uint64_t index)
         return terms_at(&consensus->raft.terms, index);
     if (index < log_first_index(log))
         return terms_at(log_terms_found(log), index);
-    return log_read(log, index, index, term_on_record, &find) ? 0 : find.term;
+    int code = log_read(log, index, index, term_on_record, &find);
+    if (code)
+        consensus_fail(code, "log read");
+    return find.term;
 }
 
 /* The log must contain the last entry that conure.db has applied, or begin right after it.
@@ -298,7 +312,7 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
     if (!code && consensus->damaged_path[0])
         return start_without_log(consensus, error);
     if (!code)
-        code = check_overlap(consensus, stored_index, stored_term, error);
+        code = add_remedy(check_overlap(consensus, stored_index, stored_term, error), error);
     uint64_t applied_index = code ? 0 : check_applied_file(consensus, stored_index);
     if (!code && consensus->phase == PHASE_NO_CLUSTER) {
         const struct config *config = consensus->options.config;
@@ -366,13 +380,9 @@ int consensus_open(struct consensus **ret_consensus, const struct consensus_opti
         (void)error_set_errno(error, code, "cannot start a thread");
     if (!code)
         code = open_state(consensus, error);
-    if (code == -EBADMSG) {
-        struct error cause = *error;
-        (void)error_set(error, code, "%s; deploy/docs/damage.md has the remedy", cause.text);
-    }
     if (code) {
         consensus_close(consensus);
-        return code;
+        return add_remedy(code, error);
     }
     *ret_consensus = consensus;
     return 0;
