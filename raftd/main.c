@@ -15,7 +15,7 @@
 #include "raftd/raftd.h"
 #include "raftd/survey.h"
 
-static const char *position, *is_survey, *after_index, *is_end, *founders, *is_term;
+static const char *position, *is_survey, *after_index, *is_end, *founders, *is_term, *is_salvage;
 static const struct config_flag flags[] = {
     {"begin-cluster", "INDEX:TERM",
      "bootstrap a new single-member cluster after this entry; used by "
@@ -31,6 +31,9 @@ static const struct config_flag flags[] = {
     {"entries-after", "INDEX",
      "write the entries after this one to standard output; used by conure-launch recover",
      &after_index},
+    {"salvage", NULL,
+     "write all valid entries to standard output; used by conure-launch restore --salvage",
+     &is_salvage},
     {"last-index", NULL, "print the index of the last entry; used by conure-launch restore",
      &is_end},
     {NULL},
@@ -115,6 +118,8 @@ int main(int argc, char **argv)
         return survey_print(&config);
     if (after_index)
         return survey_write_entries(&config, after_index);
+    if (is_salvage)
+        return survey_salvage(&config);
     if (is_end)
         return survey_print_last(&config);
     raftd.config = &config;

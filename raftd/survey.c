@@ -6,12 +6,14 @@
 #include "proto/contracts/backup_file.h"
 #include "proto/raft/apply.h"
 #include "raftd/disk/hard_state.h"
-#include "raftd/disk/log.h"
+#include "raftd/disk/log_salvage.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
 
 struct survey {
     struct hard_state state;
@@ -20,6 +22,7 @@ struct survey {
     struct membership membership; /* the newest one */
     uint64_t time_ms;             /* of the last entry; 0: unknown */
     struct buffer entries;        /* as in APPLY */
+    uint64_t next_index;          /* after them */
     struct buffer out;
 };
 
@@ -74,7 +77,8 @@ static int survey_open(struct survey *survey, const struct config *config, const
 
 static void survey_close(struct survey *survey)
 {
-    log_seal(survey->log);
+    if (survey->log)
+        log_seal(survey->log);
     log_close(survey->log);
     loop_free(survey->loop);
     buffer_free(&survey->entries);
@@ -153,9 +157,11 @@ int survey_print_last(const struct config *config)
 static bool write_entries(struct survey *survey)
 {
     struct buffer *out = &survey->out;
-    size_t begin = backup_begin_record(out, BACKUP_ENTRIES);
-    buffer_append(out, survey->entries.bytes, survey->entries.length);
-    backup_end_record(out, begin);
+    if (survey->entries.length) {
+        size_t begin = backup_begin_record(out, BACKUP_ENTRIES);
+        buffer_append(out, survey->entries.bytes, survey->entries.length);
+        backup_end_record(out, begin);
+    }
     bool is_written = fwrite(out->bytes, 1, out->length, stdout) == out->length;
     out->length = survey->entries.length = 0;
     return is_written;
@@ -168,12 +174,24 @@ static bool add_entry(void *context, const struct record *record)
                                 .kind = record->kind,
                                 .data = record->data,
                                 .data_bytes = record->data_bytes};
+    bool is_due = survey->entries.length >= LIMIT_BATCH_BYTES_SOFT ||
+                  record->index != survey->next_index ||
+                  (survey->entries.length &&
+                   format_count(&survey->entries, &apply_format) >= LIMIT_BATCH_RECORDS_MAX);
+    if (is_due && !write_entries(survey))
+        return false;
     if (!survey->entries.length)
         apply_begin(&survey->entries, &(struct apply_head){record->index});
     apply_add(&survey->entries, &entry);
-    bool is_full = survey->entries.length >= LIMIT_BATCH_BYTES_SOFT ||
-                   record->index == log_last_index(survey->log);
-    return !is_full || write_entries(survey);
+    survey->next_index = record->index + 1;
+    return true;
+}
+
+static int finish_entries(struct survey *survey, struct error *error)
+{
+    bool is_written = write_entries(survey) && !fflush(stdout) && !ferror(stdout);
+    return is_written ? 0
+                      : error_set_errno(error, errno ? -errno : -EIO, "cannot write the entries");
 }
 
 static int write_all(struct survey *survey, uint64_t index, struct error *error)
@@ -189,9 +207,7 @@ static int write_all(struct survey *survey, uint64_t index, struct error *error)
     int code = index < last ? log_read(survey->log, index + 1, last, add_entry, survey) : 0;
     if (code)
         return error_set_errno(error, code, "cannot read the log");
-    (void)fwrite(survey->out.bytes, 1, survey->out.length, stdout); /* the header, if it is alone */
-    return fflush(stdout) || ferror(stdout) ? error_set(error, -EIO, "cannot write the entries")
-                                            : 0;
+    return finish_entries(survey, error);
 }
 
 int survey_write_entries(const struct config *config, const char *index)
@@ -202,6 +218,24 @@ int survey_write_entries(const struct config *config, const char *index)
     if (code)
         return fail(&error, code);
     code = write_all(&survey, strtoull(index, NULL, 10), &error);
+    survey_close(&survey);
+    return code ? fail(&error, code) : EXIT_CODE_OK;
+}
+
+int survey_salvage(const struct config *config)
+{
+    static struct survey survey; /* large */
+    struct error error = {""};
+    uint64_t last_index;
+    if (chdir(config->data_dir) < 0)
+        return fail(&error, error_set_errno(&error, -errno, "cannot use %s", config->data_dir));
+    backup_put_header(&survey.out);
+    int code = log_salvage(add_entry, &survey, &last_index, &error);
+    uint64_t applied_index = applied_file_read().index;
+    if (!code && last_index != LOG_END_UNKNOWN && write_entries(&survey))
+        apply_begin(&survey.entries, &(struct apply_head){MAX(last_index, applied_index) + 1});
+    if (!code)
+        code = finish_entries(&survey, &error);
     survey_close(&survey);
     return code ? fail(&error, code) : EXIT_CODE_OK;
 }

@@ -15,3 +15,7 @@ int survey_print_last(const struct config *config);
  * proto/contracts/backup_file.h. This includes entries of which it is unknown whether they are committed: a
  * client may have been told so. Returns the exit code. */
 int survey_write_entries(const struct config *config, const char *index);
+
+/* The same for all valid entries of a damaged log, without changing any file. If the end of the log is known,
+ * an empty list follows, which begins after it. */
+int survey_salvage(const struct config *config);

@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 static const char *check_path, *dump_path, *load_path, *stat_path, *restore_path, *position;
-static const char *moment, *moments_path, *is_survey, *follows, *import_path;
+static const char *moment, *moments_path, *is_survey, *follows, *import_path, *salvage_path;
 static const struct config_flag flags[] = {
     {"check", "FILE",
      "check every page of FILE, a conure.db or a backup, and print findings; exits with 0 if there "
@@ -47,6 +47,10 @@ static const struct config_flag flags[] = {
      "complete node",
      &restore_path},
     {"at", "MOMENT", "with --restore: the revision or time that is restored", &moment},
+    {"salvage", "FILE",
+     "create the store in data_dir from the damaged FILE and the entries on stdin; used by "
+     "conure-launch restore --salvage",
+     &salvage_path},
     {"moments", "DIR", "list the recovery points of the continuous backup in DIR", &moments_path},
     {"begin-cluster", "INDEX:TERM",
      "bootstrap a new cluster from the store; used by conure-launch restore and recover",
@@ -286,6 +290,8 @@ int main(int argc, char **argv)
         return run_tool("stat", stat_path, run_stat);
     if (restore_path)
         return new_cluster_restore(&config, restore_path, moment);
+    if (salvage_path)
+        return new_cluster_salvage(&config, salvage_path);
     if (moments_path)
         return run_moments();
     if (is_survey)

@@ -8,6 +8,7 @@
 #include "storaged/offline/replay.h"
 #include "storaged/offline/restore.h"
 #include "storaged/offline/tools.h"
+#include "storaged/salvage/salvage.h"
 #include "storaged/store/store.h"
 
 #include <errno.h>
@@ -109,17 +110,32 @@ int new_cluster_restore(const struct config *config, const char *source, const c
     return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }
 
+static int conclude(const char *source, int code, const struct restored *restored,
+                    const struct error *error)
+{
+    char line[LINE_BYTES];
+    describe(restored, line);
+    if (code)
+        return fail(source, code, error);
+    printf("%s\n", line);
+    return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}
+
+int new_cluster_salvage(const struct config *config, const char *source)
+{
+    struct error error = {""};
+    struct restored restored = {0};
+    int code = enter(config, &error);
+    if (!code)
+        code = salvage_store(config, source, stdin, &restored, &error);
+    return conclude(source, code, &restored, &error);
+}
+
 int new_cluster_check_import(const char *source)
 {
     struct error error = {""};
     struct restored restored = {0};
-    char line[LINE_BYTES];
-    int code = restore_try(source, &restored, &error);
-    describe(&restored, line);
-    if (code)
-        return fail(source, code, &error);
-    printf("%s\n", line);
-    return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+    return conclude(source, restore_try(source, &restored, &error), &restored, &error);
 }
 
 int new_cluster_follow(const struct config *config)

@@ -9,6 +9,9 @@
  * index, term and number of keys. Returns the exit code. */
 int new_cluster_restore(const struct config *config, const char *source, const char *at);
 
+/* The same from a damaged conure.db, whose path is absolute, and the entries on standard input (salvage.h). */
+int new_cluster_salvage(const struct config *config, const char *source);
+
 /* Prints the same line or the same refusals for a snapshot of etcd, but needs no data directory. */
 int new_cluster_check_import(const char *source);
 

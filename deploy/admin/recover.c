@@ -25,8 +25,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ENTRIES_PATH STAGING_PATH "/entries"
-
 static const char *is_confirmed, *is_forced;
 static const struct config_flag flags[] = {
     {"yes", NULL, "do not ask before the cluster is created", &is_confirmed},
@@ -126,7 +124,8 @@ static bool is_wanted(const struct findings *findings)
         printf(
             "\nThis conure.db is DAMAGED, so no node could join the new cluster, and no backup of "
             "it "
-            "would\nsucceed. Recover another node, or restore a backup (deploy/docs/damage.md).\n");
+            "would\nsucceed. Recover another node, restore a backup, or run conure-launch restore "
+            "--salvage\n(deploy/docs/damage.md).\n");
     if (is_confirmed && findings->is_damaged) {
         printf("Nothing was changed. To recover this node nevertheless, leave out --yes.\n");
         return false;
@@ -156,7 +155,7 @@ static int carry_out(const struct config *config, const struct findings *finding
         offline_task(config, KIND_STORAGED, ".", "--begin-cluster", position),
     };
     int code = 0;
-    steps[0].output = steps[2].input = ENTRIES_PATH;
+    steps[0].output = steps[2].input = STAGING_ENTRIES_PATH;
     for (size_t i = 0; i < sizeof(steps) / sizeof(*steps) && !code; i++)
         code = offline_run(steps[i], NULL);
     if (is_forced)

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/config/moment.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/user.h"
 #include "deploy/admin/founder.h"
@@ -22,7 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char *moment, *is_list, *if_new, *is_forced;
+static const char *moment, *is_list, *if_new, *is_forced, *is_salvage;
 static struct move_options move;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
@@ -30,6 +31,10 @@ static const struct config_flag flags[] = {
      "(ten minutes ago), from the directory of a continuous backup (default: the latest state)",
      &moment},
     {"list", NULL, "only list the recovery points of a continuous backup", &is_list},
+    {"salvage", NULL,
+     "DIR is the data directory of a damaged node, which is only read: keep all that can be "
+     "verified, and name the keys that are lost",
+     &is_salvage},
     {"if-new", NULL,
      "succeed without a change unless this node would otherwise create an empty cluster; for a "
      "command that runs before every start of every node",
@@ -80,12 +85,9 @@ struct restored {
     char time[32]; /* of the last write; empty: unknown */
 };
 
-static int create_store(const struct config *config, const char *path, struct restored *restored)
+static int create_store(struct program task, struct restored *restored)
 {
     char output[OFFLINE_OUTPUT_BYTES];
-    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--restore", path);
-    task.words[OFFLINE_WORDS] = moment ? "--at" : NULL;
-    task.words[OFFLINE_WORDS + 1] = moment;
     int code = offline_run(task, output);
     if (code)
         return code;
@@ -121,8 +123,49 @@ static int check_log(const struct config *config, const char *path, unsigned lon
     return fail(EXIT_CODE_FAILURE,
                 "%s has the changes until revision %llu. Later ones may be in %s/" DATADIR_RAFT_PATH
                 ": to keep them, run conure-launch recover with this data directory. To do without "
-                "them, copy " DATADIR_TREE_NAME " to another directory, and restore the copy",
+                "them, copy " DATADIR_TREE_NAME
+                " to another directory, and restore the copy. If a file is damaged, add --salvage",
                 path, index, data_dir);
+}
+
+static int read_backup(const struct config *config, const char *path, struct restored *restored)
+{
+    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--restore", path);
+    task.words[OFFLINE_WORDS] = moment ? "--at" : NULL;
+    task.words[OFFLINE_WORDS + 1] = moment;
+    int code = create_store(task, restored);
+    return code ? code : check_log(config, path, restored->index);
+}
+
+/* The daemons lock these directories. Unlike their lock files, they can be locked on a read-only disk. */
+static int salvage_log(const struct config *config, const char *data_dir)
+{
+    struct error error = {""};
+    char log[LIMIT_PATH_BYTES_MAX + sizeof(DATADIR_RAFT_PATH)];
+    int lock_fd; /* closed when the process ends */
+    snprintf(log, sizeof(log), "%s/" DATADIR_RAFT_PATH, data_dir);
+    if (datadir_lock_directory(data_dir, "storaged", 0, &lock_fd, &error) == -EBUSY ||
+        datadir_lock_directory(log, "raftd", 0, &lock_fd, &error) == -EBUSY)
+        return fail(EXIT_CODE_FAILURE, "the node in %s is running: stop it first", data_dir);
+    struct program task = offline_task(config, KIND_RAFTD, data_dir, "--salvage", NULL);
+    task.output = STAGING_ENTRIES_PATH;
+    return offline_run(task, NULL);
+}
+
+/* `path` is a data directory, its store/, or a conure.db, which is used with its log if it has one. */
+static int salvage(const struct config *config, const char *path, struct restored *restored)
+{
+    char file[LIMIT_PATH_BYTES_MAX + sizeof(DATADIR_TREE_PATH)], data_dir[LIMIT_PATH_BYTES_MAX];
+    snprintf(file, sizeof(file), "%s/" DATADIR_TREE_PATH, path);
+    bool has_log = find_data_dir(file, data_dir);
+    if (!has_log && !file_is_present(file))
+        snprintf(file, sizeof(file), staging_has_data_in(path) ? "%s/" DATADIR_TREE_NAME : "%s",
+                 path);
+    has_log = has_log || find_data_dir(file, data_dir);
+    int code = has_log ? salvage_log(config, data_dir) : 0;
+    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--salvage", file);
+    task.input = has_log ? STAGING_ENTRIES_PATH : "/dev/null";
+    return code ? code : create_store(task, restored);
 }
 
 /* The log of the new cluster begins after the restored state. */
@@ -218,9 +261,8 @@ static int restore(const struct config *config, const char *path)
     if (code)
         return fail_with(code, &error);
     code = unpack(&path, &error);
-    int exit_code = code ? fail_with(code, &error) : create_store(config, path, &restored);
-    if (!exit_code)
-        exit_code = check_log(config, path, restored.index);
+    int exit_code = code ? fail_with(code, &error)
+                         : (is_salvage ? salvage : read_backup)(config, path, &restored);
     unsigned long long revision =
         exit_code ? 0 : revisions_after_restore(restored.index, clock_wall_ms());
     if (!exit_code)
@@ -271,6 +313,8 @@ int restore_run(const struct config *config, int words_count, char **words)
     }
     if (move.endpoints)
         return fail(EXIT_CODE_USAGE, "restore: use either a backup file or --follow");
+    if (is_salvage && (moment || is_list))
+        return fail(EXIT_CODE_USAGE, "restore: --salvage cannot be used with --at or --list");
     if (words_count != 2)
         return fail(EXIT_CODE_USAGE, "restore: name one backup file or directory");
     int code = if_new && !is_list ? founder_check(config, &error) : 0;

@@ -12,7 +12,9 @@
 #include "proto/raft/snapshot.h"
 #include "storaged/store/store.h"
 
-#define DAMAGE_REMEDY_ALONE "no other member has a copy: restore a backup (deploy/docs/damage.md)"
+#define DAMAGE_REMEDY_ALONE                                                                        \
+    "no other member has a copy: restore a backup, or run conure-launch restore --salvage "        \
+    "(deploy/docs/damage.md)"
 
 struct damage {
     bool is_unusable;

@@ -194,6 +194,12 @@ int bulk_add(struct bulk *bulk, struct tree_record record)
     return 0;
 }
 
+void bulk_allow_memtable(struct bulk *bulk)
+{
+    if (bulk->meta.version < PAGE_FORMAT_MEMTABLE)
+        bulk->meta.version = PAGE_FORMAT_MEMTABLE;
+}
+
 /* ---- beginning and finishing ---- */
 
 static void bulk_begin_tree(struct bulk *bulk)

@@ -30,6 +30,8 @@ int bulk_begin(struct bulk **ret_bulk, const char *path, enum bulk_target target
  * whatever bulk_begin was told, and the store must count versions (lineage_begin_in_bulk). The name
  * of an author gives it PAGE_FORMAT_AUTHORS. Returns 0, BULK_OUT_OF_ORDER, or a negative errno. */
 int bulk_add(struct bulk *bulk, struct tree_record record);
+/* The system records include blocks of a memtable. Its keys are missing from the count and the state hash. */
+void bulk_allow_memtable(struct bulk *bulk);
 /* The records that follow belong to the next tree (enum tree_kind). The first one is that of the
  * keys. Returns 0, BULK_OUT_OF_ORDER if there is no further tree, or a negative errno. */
 int bulk_next_tree(struct bulk *bulk);

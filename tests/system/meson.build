@@ -181,6 +181,15 @@ foreach name, cases : {'repair_store': ['Store'], 'repair_stores': ['SeveralStor
 endforeach
 test('divergence', find_program('damage/divergence.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: meson.project_build_root())
+foreach name, cases : {'remedies_alone': ['Alone'], 'remedies_cluster': ['Three']}
+  test(name, find_program('damage/remedies.py'), suite: 'integration', timeout: 600, depends: binaries,
+    args: [meson.project_build_root(), cases])
+endforeach
+random_salvage = find_program('damage/random_salvage.py')
+test('random_salvage', random_salvage, suite: 'integration', timeout: 600, depends: binaries,
+  args: [meson.project_build_root(), '10', '1'])
+test('random_salvage_nightly', random_salvage, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), '100', '3'])
 random_damage = find_program('damage/random_damage.py')
 test('random_damage', random_damage, suite: ['integration', 'heavy'], timeout: 600, depends: binaries,
   args: [meson.project_build_root(), '7'])

@@ -93,11 +93,12 @@ void check_store(struct doctor *doctor)
         finding_ok("not checked, because a storaged is using it");
     else if (code)
         finding_problem(
-            "damage.md#repair", "%s: %s", output,
+            "damage.md#what-needs-an-operator", "%s: %s", output,
             file_is_present(DATADIR_REPLICATED_PATH)
-                ? "start the node and run conure-repl scrub; the other members repair it"
+                ? "start the node and run conure-repl scrub; the other members repair it. If none "
+                  "is intact, run conure-launch restore --salvage"
                 : "if the other members work, move the data directory away and start the "
-                  "node; otherwise restore a backup");
+                  "node; otherwise restore a backup, or run conure-launch restore --salvage");
     else
         finding_ok("%s", output);
 }

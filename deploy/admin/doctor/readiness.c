@@ -65,7 +65,7 @@ static const struct advice
     for_displaced = {REPLACE, "", LACKS_DATA},
     for_wait = {NEW_NODE, THEN "Wait. On a member, conure-repl members shows whether its lag decreases."},
     for_return = {REPLACE, .write = advise_return},
-    for_damage = {"damage.md#repair", ""},
+    for_damage = {"damage.md#repair", THEN "If no member is intact, run conure-launch restore --salvage."},
     for_members_file = {MEMBERS_FILE, ""},
     for_quorum = {QUORUM, ""},
     for_see_status = {"troubleshooting.md#daemon-down", THEN "conure-launch status shows why, and the "

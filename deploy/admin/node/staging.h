@@ -15,6 +15,7 @@
 #include <stdbool.h>
 
 #define STAGING_PATH DATADIR_RESTORING_PATH
+#define STAGING_ENTRIES_PATH STAGING_PATH "/entries" /* on their way from raftd to storaged */
 
 /* Whether the data directory contains data of a node. */
 bool staging_has_data(void);

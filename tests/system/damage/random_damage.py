@@ -137,6 +137,7 @@ def damage(node, kind, way, chance, earlier):
         path = chance.choice(files.segments_of(node)) if kind == "log" else files.store_of(node)
         data = files.read_from_disk(path)
         numbers = files.pages_of_records(data) if kind == "log" else files.pages_by_kind(data).get(kind, [])
+        end = files.offsets_of_records(data)[-1] if kind == "log" else len(data)
         for number in chance.sample(numbers, len(numbers)):
             old = files.page_of(data, number)
             other = chance.choice(numbers if len(numbers) > 1 else range(2, len(data) // files.PAGE))
@@ -144,7 +145,7 @@ def damage(node, kind, way, chance, earlier):
                    "zeroed page": bytes(files.PAGE),
                    "misplaced page": files.page_of(data, other),
                    "lost write": files.page_of(earlier.get(path, b""), number).ljust(files.PAGE, b"\0")}[way]
-            if new != old:
+            if new[:end - number * files.PAGE] != old[:end - number * files.PAGE]:
                 earlier[path] = data
                 files.write_to_disk(path, number, new)
                 return f"{way}, page {number} of {path.name}"

@@ -1,0 +1,222 @@
+#include "storaged/salvage/commit.h"
+
+#include "storaged/tree/memtable.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+struct orphan {
+    struct page_ref ref; /* number 0: it was dropped */
+    struct buffer first_key;
+};
+
+struct walk {
+    struct commit *commit;
+    enum tree_kind tree;
+    cursor_visit_fn *fn;
+    void *context;
+    uint8_t *reached; /* a bit for each page; may be NULL */
+};
+
+static struct orphan *orphan_at(const struct commit *commit, size_t i)
+{
+    bool exists = i < commit->orphans.length / sizeof(struct orphan);
+    return exists ? (struct orphan *)(void *)commit->orphans.bytes + i : NULL;
+}
+
+static struct bytes first_key_of(const struct orphan *orphan)
+{
+    return buffer_bytes(&orphan->first_key);
+}
+
+/* ---- the trees ---- */
+
+static void mark(struct walk *walk, uint64_t number, uint32_t pages)
+{
+    for (; walk->reached && pages-- && number < walk->commit->meta.pages; number++)
+        walk->reached[number / 8] |= (uint8_t)(1u << number % 8);
+}
+
+static int lose(struct walk *walk, int code, struct span span)
+{
+    if (code != -EBADMSG)
+        return code;
+    ranges_add(&walk->commit->lost[walk->tree], span);
+    return 0;
+}
+
+static int walk_leaf(struct walk *walk, struct page_ref ref, struct span span)
+{
+    struct page_reader *reader = walk->commit->reader;
+    uint8_t page[PAGE_BYTES];
+    int code = page_reader_page(reader, ref, PAGE_LEAF);
+    if (code)
+        return lose(walk, code, span);
+    memcpy(page, reader->run.bytes, PAGE_BYTES);
+    for (unsigned slot = 0; !code && slot < node_count(page); slot++) {
+        struct tree_record record;
+        code = page_reader_record(reader, node_record(page, slot), &record);
+        if (record.is_overflow)
+            mark(walk, record_run(node_record(page, slot)).number, record_run_pages(&record));
+        if (code)
+            code = lose(walk, code, span_of_key(record.key));
+        else if (span_contains(span, record.key))
+            code = walk->fn(walk->context, &record);
+    }
+    return code;
+}
+
+static int walk_orphans(struct walk *walk, struct span span)
+{
+    const struct orphan *orphan;
+    int code = 0;
+    ranges_add(&walk->commit->orphaned, span);
+    for (size_t i = 0; !code && (orphan = orphan_at(walk->commit, i)); i++)
+        if (orphan->ref.number && span_contains(span, first_key_of(orphan)))
+            code = walk_leaf(walk, orphan->ref, span);
+    return code;
+}
+
+/* A leaf has one level. */
+static int walk_node(struct walk *walk, struct page_ref ref, unsigned levels, struct span span)
+{
+    uint8_t page[PAGE_BYTES];
+    mark(walk, ref.number, 1);
+    if (levels == 1)
+        return walk_leaf(walk, ref, span);
+    int code = page_reader_page(walk->commit->reader, ref, PAGE_BRANCH);
+    if (code == -EBADMSG && walk->tree == TREE_KEYS)
+        return walk_orphans(walk, span);
+    if (code)
+        return lose(walk, code, span);
+    memcpy(page, walk->commit->reader->run.bytes, PAGE_BYTES);
+    for (unsigned slot = 0; !code && slot < node_count(page); slot++) {
+        struct span part = {slot ? node_key(page, slot) : span.start,
+                            slot + 1 < node_count(page) ? node_key(page, slot + 1) : span.end};
+        code = walk_node(walk, branch_child(page, slot), levels - 1, part);
+    }
+    return code;
+}
+
+static int walk_tree(struct walk *walk)
+{
+    const struct tree_root *root = &walk->commit->meta.trees[walk->tree];
+    return root->page.number ? walk_node(walk, root->page, root->depth, SPAN_OF_ALL) : 0;
+}
+
+int commit_walk(struct commit *commit, enum tree_kind tree, cursor_visit_fn *fn, void *context)
+{
+    return walk_tree(&(struct walk){.commit = commit, .tree = tree, .fn = fn, .context = context});
+}
+
+/* ---- orphans ---- */
+
+static int add_if_leaf(struct commit *commit, uint64_t number)
+{
+    struct page_reader *reader = commit->reader;
+    int code = page_reader_raw(reader, number, 1);
+    struct orphan orphan = {.ref = {number, code ? 0 : page_transaction(reader->run.bytes)}};
+    if (!code &&
+        (page_type(reader->run.bytes) != PAGE_LEAF || page_number(reader->run.bytes) != number))
+        return 0;
+    if (!code)
+        code = page_reader_page(reader, orphan.ref, PAGE_LEAF);
+    if (code || orphan.ref.transaction > commit->meta.transaction || !node_count(reader->run.bytes))
+        return code == -EBADMSG ? 0 : code;
+    struct bytes key = node_key(reader->run.bytes, 0);
+    buffer_append(&orphan.first_key, key.bytes, key.length);
+    buffer_append(&commit->orphans, &orphan, sizeof(orphan));
+    commit->records += node_count(reader->run.bytes);
+    return 0;
+}
+
+static int compare_orphans(const void *a, const void *b)
+{
+    return bytes_compare(first_key_of(a), first_key_of(b));
+}
+
+/* Without the free map, they cannot be told from the leaves of earlier commits. */
+static int find_orphans(struct walk *walk)
+{
+    struct commit *commit = walk->commit;
+    uint8_t *reached = walk->reached;
+    const struct meta *meta = &commit->meta;
+    int code = 0;
+    if (meta->free_map.number) {
+        code = page_reader_page(commit->reader, meta->free_map, PAGE_FREE_MAP);
+        commit->may_have_memtable |= code != 0;
+        if (code)
+            return code == -EBADMSG ? 0 : code;
+        const uint8_t *run = commit->reader->run.bytes;
+        mark(walk, meta->free_map.number, page_run(run));
+        size_t bytes = (size_t)page_run(run) * PAGE_BYTES - PAGE_HEADER_BYTES;
+        for (size_t i = 0; i < MIN(bytes, freemap_bytes(meta->pages)); i++)
+            reached[i] |= run[PAGE_HEADER_BYTES + i];
+    }
+    for (uint64_t number = PAGE_METAS; !code && number < meta->pages; number++) {
+        if (reached[number / 8] >> number % 8 & 1)
+            continue;
+        commit->may_have_memtable = true;
+        code = commit->orphaned.count ? add_if_leaf(commit, number) : 0;
+    }
+    if (commit->orphans.length)
+        qsort(commit->orphans.bytes, commit->orphans.length / sizeof(struct orphan),
+              sizeof(struct orphan), compare_orphans);
+    return code;
+}
+
+/* Keys of the history begin with a revision, and those of system records with a capital letter. */
+bool commit_drop_ambiguous(struct commit *commit)
+{
+    struct orphan *orphan;
+    bool has_dropped = false;
+    for (size_t i = 0; (orphan = orphan_at(commit, i)); i++) {
+        uint8_t first = orphan->first_key.bytes[0];
+        if (first < ' ' || first == UINT8_MAX || (first >= 'A' && first <= 'Z') ||
+            first == MEMTABLE_LOG_KEY) {
+            orphan->ref.number = 0;
+            has_dropped = true;
+        }
+    }
+    return has_dropped;
+}
+
+/* ---- the survey ---- */
+
+static int count_record(void *context, const struct tree_record *record)
+{
+    struct walk *walk = context;
+    walk->commit->may_have_memtable |= walk->tree == TREE_SYSTEM && memtable_is_log(record->key);
+    walk->commit->records += walk->tree != TREE_HISTORY;
+    return 0;
+}
+
+int commit_survey(struct commit *commit)
+{
+    uint8_t *reached = memory_new_zeroed(1, commit->meta.pages / 8 + 8);
+    struct walk walk = {.commit = commit, .fn = count_record, .context = &walk, .reached = reached};
+    int code = 0;
+    for (; !code && walk.tree < TREES_COUNT; walk.tree++)
+        code = walk_tree(&walk);
+    if (!code && !commit_is_intact(commit))
+        code = find_orphans(&walk);
+    free(reached);
+    return code;
+}
+
+bool commit_is_intact(const struct commit *commit)
+{
+    return !commit->lost[TREE_KEYS].count && !commit->lost[TREE_SYSTEM].count &&
+           !commit->orphaned.count;
+}
+
+void commit_free(struct commit *commit)
+{
+    for (size_t i = 0; orphan_at(commit, i); i++)
+        buffer_free(&orphan_at(commit, i)->first_key);
+    buffer_free(&commit->orphans);
+    for (unsigned tree = 0; tree < TREES_COUNT; tree++)
+        ranges_clear(&commit->lost[tree]);
+    ranges_clear(&commit->orphaned);
+}

@@ -1,0 +1,250 @@
+#include "storaged/salvage/salvage.h"
+
+#include "common/datadir.h"
+#include "common/file.h"
+#include "storaged/salvage/commit.h"
+#include "storaged/salvage/entries.h"
+#include "storaged/salvage/system_parts.h"
+#include "storaged/store/system.h"
+#include "storaged/tree/reader.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#define COMMITS (PAGE_METAS + 1)
+#define SHOWN_LINES 30u
+
+struct salvage {
+    FILE *entries;
+    struct page_reader reader;
+    struct commit commits[COMMITS], *chosen;
+    struct entries_reach reach; /* from the newest commit */
+    bool keeps_history;
+    struct bulk *bulk;
+    uint64_t blocks;  /* of the memtable, in the copy */
+    bool is_verified; /* the copy has the state hash of the commit */
+    struct losses losses;
+    struct buffer report;
+    struct restored *restored;
+    struct error *error;
+};
+
+/* ---- choosing a commit ---- */
+
+static int open_source(struct salvage *salvage, const char *source)
+{
+    struct meta metas[PAGE_METAS] = {{0}};
+    int code = file_open("salvage.open", source, O_RDONLY, 0, &salvage->reader.fd);
+    if (!code)
+        code = page_reader_metas(&salvage->reader, metas);
+    if (code == -EPROTO)
+        return error_set(salvage->error, TOOLS_FAILED, "a later release has written it");
+    if (code && !file_is_damaged(code))
+        return error_set_errno(salvage->error, code, "cannot read it");
+    for (unsigned i = 0; i < COMMITS; i++)
+        salvage->commits[i] =
+            (struct commit){&salvage->reader, i < PAGE_METAS ? metas[i] : (struct meta){0}};
+    code = entries_reach(salvage->entries, metas[0].applied_index, &salvage->reach, salvage->error);
+    if (!code && !metas[0].transaction && !salvage->reach.index)
+        return error_set(
+            salvage->error, TOOLS_FAILED,
+            "nothing can be verified: this is no conure.db, or both of its meta pages are "
+            "damaged. Restore a backup, without --salvage");
+    return code;
+}
+
+/* Of two damaged commits, the newer one is better unless it has lost most of its records. */
+static int choose_commit(struct salvage *salvage)
+{
+    struct commit *newest = salvage->chosen = salvage->commits;
+    for (struct commit *commit = newest; commit < newest + COMMITS; commit++) {
+        struct entries_reach reach;
+        int code =
+            entries_reach(salvage->entries, commit->meta.applied_index, &reach, salvage->error);
+        if (code)
+            return code;
+        if (reach.index < newest->meta.applied_index)
+            break;
+        code = commit_survey(commit);
+        if (code)
+            return error_set_errno(salvage->error, code, "cannot read it");
+        if (commit_is_intact(commit) || commit->records / 2 > salvage->chosen->records)
+            salvage->chosen = commit;
+        if (commit_is_intact(commit))
+            break;
+    }
+    salvage->keeps_history = commit_is_intact(salvage->chosen) && !salvage->reach.has_gap &&
+                             !salvage->chosen->lost[TREE_HISTORY].count;
+    return 0;
+}
+
+/* ---- copying it ---- */
+
+/* The blocks of the memtable get numbers without a gap. */
+static int add_record(void *context, const struct tree_record *record)
+{
+    struct salvage *salvage = context;
+    struct tree_record copy = *record;
+    struct system_key block = system_key_of(MEMTABLE_LOG_KEY, &salvage->blocks, NULL);
+    if (bulk_tree(salvage->bulk) == TREE_SYSTEM && memtable_is_log(record->key)) {
+        copy.key = system_bytes(&block);
+        salvage->blocks++;
+        bulk_allow_memtable(salvage->bulk);
+    }
+    int code = bulk_add(salvage->bulk, copy);
+    return code == BULK_OUT_OF_ORDER ? 0 : code;
+}
+
+/* From the view, or without one from the chosen commit. */
+static int write_file(struct salvage *salvage, const struct view *view)
+{
+    const struct meta *meta = &salvage->chosen->meta;
+    int code = bulk_begin(&salvage->bulk, DATADIR_TREE_PATH, BULK_REPLACE, BULK_PLAIN_RUNS,
+                          salvage->error);
+    if (code)
+        return code;
+    salvage->blocks = 0;
+    for (enum tree_kind tree = TREE_KEYS; !code && tree < TREES_COUNT; tree++) {
+        code = tree == TREE_KEYS ? 0 : bulk_next_tree(salvage->bulk);
+        if (!code && (tree != TREE_HISTORY || salvage->keeps_history))
+            code = view ? cursor_walk(view, tree, add_record, salvage)
+                        : commit_walk(salvage->chosen, tree, add_record, salvage);
+    }
+    if (code) {
+        bulk_abandon(salvage->bulk);
+        return error_set_errno(salvage->error, code, "cannot copy it");
+    }
+    salvage->is_verified =
+        !memcmp(bulk_state_hash(salvage->bulk), meta->state_hash, sizeof(meta->state_hash));
+    struct bulk_end end = {
+        meta->applied_index, meta->applied_term, {meta->configuration, meta->configuration_bytes}};
+    return bulk_finish(salvage->bulk, &end, salvage->error);
+}
+
+/* A second copy merges the memtable into the tree. It also drops a history that a failing disk has
+ * returned only once. */
+static int copy_commit(struct salvage *salvage)
+{
+    struct view *view;
+    int code = write_file(salvage, NULL);
+    bool kept_history = salvage->keeps_history;
+    salvage->keeps_history &=
+        commit_is_intact(salvage->chosen) && !salvage->chosen->lost[TREE_HISTORY].count;
+    if (code || (!salvage->blocks && kept_history == salvage->keeps_history))
+        return code;
+    code = reader_open(&view, DATADIR_TREE_PATH, &(struct meta){0}, salvage->error);
+    if (code)
+        return code;
+    code = write_file(salvage, view);
+    reader_close(view);
+    return code;
+}
+
+/* ---- changing the copy ---- */
+
+static int mend(struct salvage *salvage, struct store *store)
+{
+    struct commit *commit = salvage->chosen;
+    struct losses *losses = &salvage->losses;
+    if (commit_is_intact(commit)) /* the data had changed before it got its checksums */
+        ranges_add(&losses->uncertain, SPAN_OF_ALL);
+    ranges_move(&losses->lost, &commit->lost[TREE_KEYS]);
+    ranges_move(&losses->uncertain, &commit->orphaned);
+    int code = system_parts_mend(store, commit, losses);
+    return code ? error_set_errno(salvage->error, code, "cannot write the store") : 0;
+}
+
+/* A change of tokens gets a checkpoint at once, so the newest commit has it even without the log. */
+static int replay(struct salvage *salvage, struct store *store)
+{
+    struct losses *losses = &salvage->losses;
+    int code = entries_apply(salvage->entries, store, losses, salvage->error);
+    if (code)
+        return code;
+    if (!salvage->reach.is_complete) {
+        losses_miss_entry(losses, salvage->reach.index + 1);
+        losses->must_lock |= salvage->reach.has_gap || !salvage->commits[1].meta.transaction;
+        buffer_printf(
+            &salvage->report,
+            "The log is damaged or missing, so writes from revision %llu on may be lost.\n",
+            (unsigned long long)losses->missing_index);
+    }
+    *salvage->restored = (struct restored){.index = store_applied_index(store),
+                                           .term = store_applied_term(store),
+                                           .keys = store_keys(store)};
+    code = system_parts_finish(store, losses, &salvage->report);
+    return code ? error_set_errno(salvage->error, code, "cannot write the store") : 0;
+}
+
+/* Each step opens the store anew, because that derives its flags from the system records. */
+static int change_store(struct salvage *salvage, const struct config *config,
+                        int (*step)(struct salvage *, struct store *))
+{
+    struct store *store;
+    int code = store_open(&store, DATADIR_TREE_PATH, salvage->error);
+    if (code)
+        return code;
+    store_configure_history(store, config);
+    if (!salvage->keeps_history)
+        store_limit_history(store, 0, 0);
+    code = step(salvage, store);
+    if (!code && store_has_changes(store))
+        code = restore_commit(store, salvage->error);
+    store_close(store);
+    return code;
+}
+
+/* ---- the report ---- */
+
+static int write_report(struct salvage *salvage)
+{
+    struct buffer *report = &salvage->report;
+    const struct losses *losses = &salvage->losses;
+    size_t shown = 0;
+    if (!salvage->keeps_history)
+        buffer_printf(report, "The history was dropped.\n");
+    buffer_printf(report, losses_concern(losses, SPAN_OF_ALL)
+                              ? "Lost keys are missing unless the log had them. Uncertain ones may "
+                                "be missing, outdated or undeleted.\n"
+                              : "No key is lost or uncertain.\n");
+    ranges_describe(&losses->lost, "lost", report);
+    ranges_describe(&losses->uncertain, "uncertain", report);
+    ranges_describe(&losses->unleased, "without lease", report);
+    for (unsigned lines = 0; shown < report->length && lines < SHOWN_LINES; shown++)
+        lines += report->bytes[shown] == '\n';
+    fprintf(stderr,
+            "%.*s%sThe whole report is " SALVAGE_REPORT_PATH " in the new data directory.\n",
+            (int)shown, (const char *)report->bytes, shown < report->length ? "...\n" : "");
+    int code = file_replace("salvage.report", SALVAGE_REPORT_PATH, report->bytes, report->length);
+    return code ? error_set_errno(salvage->error, code, "cannot write the report") : 0;
+}
+
+int salvage_store(const struct config *config, const char *source, FILE *entries,
+                  struct restored *ret_restored, struct error *error)
+{
+    struct salvage salvage = {
+        .entries = entries, .reader.fd = -1, .restored = ret_restored, .error = error};
+    int code = open_source(&salvage, source);
+    if (!code)
+        code = choose_commit(&salvage);
+    if (!code)
+        code = copy_commit(&salvage);
+    if (!code && !salvage.is_verified && commit_drop_ambiguous(salvage.chosen))
+        code = copy_commit(&salvage);
+    if (!code && !salvage.is_verified)
+        code = change_store(&salvage, config, mend);
+    if (!code)
+        code = change_store(&salvage, config, replay);
+    if (!code)
+        code = write_report(&salvage);
+    for (unsigned i = 0; i < COMMITS; i++)
+        commit_free(&salvage.commits[i]);
+    if (salvage.reader.fd >= 0)
+        file_close(salvage.reader.fd);
+    ranges_clear(&salvage.losses.lost);
+    ranges_clear(&salvage.losses.uncertain);
+    ranges_clear(&salvage.losses.unleased);
+    buffer_free(&salvage.reader.run);
+    buffer_free(&salvage.report);
+    return code;
+}

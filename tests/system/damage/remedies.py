@@ -1,0 +1,256 @@
+#!/usr/bin/env python3
+"""Executes the remedies of "What needs an operator" and "Salvage" in deploy/docs/damage.md.
+
+usage: remedies.py BUILD [CASE...]
+"""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import unittest
+
+import files
+from salvaged import Salvaged, values_in
+from support.lib.cluster import Cluster
+from support.lib.http_client import request
+from support.lib.node import Node, output_of
+from support.lib.testing import run_tests
+from support.lib.timing import PATIENCE_S, wait_for
+
+BUILD = sys.argv.pop(1)
+PAGE = pathlib.Path(__file__).parents[3] / "deploy/docs/damage.md"
+COMMAND = "conure-launch restore --salvage"
+VALUES = {"first": "v"} | {f"k/{i:03}": f"value of {i:03}".ljust(300, ".") for i in range(300)}
+KEYS_OF_A_PAGE = 13
+
+
+def fill(node):
+    puts = [{"put": {"key": key, "value": value}} for key, value in VALUES.items()]
+    node.ask("POST", "/txn", json.dumps({"then": puts}))
+
+
+def launch(node, *words):
+    command = f"{BUILD}/conure-launch", *words, f"--data-dir={node.data}", f"--node-id={node.name}"
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+
+def move_aside(node):
+    node.stop()
+    return node.data.rename(node.data.with_suffix(".damaged"))
+
+
+def salvage(node):
+    return Salvaged(node, move_aside(node))
+
+
+def zero(node, kind, count=1):
+    for number in files.pages_by_kind(files.store_of(node).read_bytes())[kind][:count]:
+        files.overwrite(files.store_of(node), number * files.PAGE, bytes(files.PAGE))
+
+
+def rebuild_from_backup(node):
+    """Afterwards, neither the log nor an earlier commit has another copy of a page."""
+    node.shell("backup", node.folder / "backup")
+    shutil.rmtree(move_aside(node))
+    node.restore(node.folder / "backup")
+    node.start()
+
+
+class Alone(unittest.TestCase):
+    def setUp(self):
+        self.node = self.enterContext(Node(BUILD))
+        fill(self.node)
+
+    def check_refusal(self, text):
+        self.assertNotEqual(self.node.spawn().child.wait(PATIENCE_S), 0)
+        self.assertRegex(self.node.output(), f"{text}.*{COMMAND}")
+
+    def check_complete(self, result):
+        self.assertEqual((result.values, result.ranges), (VALUES, []))
+        self.assertEqual(self.node.start().get("first"), "v")
+
+    def test_commands_of_the_page_lose_nothing_while_the_log_has_every_write(self):
+        node = self.node
+        node.stop()
+        files.overwrite(files.store_of(node), 0, bytes(20 * files.PAGE))
+        self.check_refusal("meta pages")
+        node.data, node.name = node.data.rename(node.folder / "data"), "node1"
+        script, = re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text())
+        subprocess.run(["sh", "-ec", script], cwd=node.folder, env={"PATH": f"{BUILD}:{os.defpath}"}, check=True)
+        self.assertEqual(values_in(node.start().shell("export")), VALUES)
+
+    def test_page_costs_only_its_keys_and_a_backup_has_them(self):
+        node = self.node
+        rebuild_from_backup(node)
+        node.stop()
+        self.assertTrue(files.flip_text(files.store_of(node), b"value of 100"))
+        node.start().put("z", "only in the log")
+        self.assertGreaterEqual(request(node.http, "POST /txn", body=json.dumps({
+            "if": [{"key": "k/100", "exists": False}], "then": [{"put": {"key": "first", "value": "wrong"}}]}))[0], 500)
+        wait_for("the remedy", lambda: COMMAND in node.output())
+        node.stop()
+        self.assertIn(COMMAND, " ".join(launch(node, "doctor").stdout.split()))
+        result = salvage(node)
+        lost = {key for key in VALUES if "lost" in result.labels(key)}
+        self.assertTrue("k/100" in lost and len(lost) <= KEYS_OF_A_PAGE, lost)
+        self.assertEqual(result.values, {key: VALUES[key] for key in VALUES.keys() - lost} | {"z": "only in the log"})
+        self.assertEqual(result.ranges[1:], [("uncertain", "first", "first\0")])
+        other = Node(BUILD)
+        other.restore(node.folder / "backup")
+        with other:
+            (node.folder / "keys").write_text(other.shell("export", "k/"))
+        node.start().shell("import", "--if-absent", node.folder / "keys")
+        self.assertEqual(values_in(node.shell("export")), VALUES | {"z": "only in the log"})
+
+    def test_branch_costs_no_key(self):
+        rebuild_from_backup(self.node)
+        self.node.stop()
+        zero(self.node, "branch")
+        self.check_refusal("is damaged")
+        self.check_complete(salvage(self.node))
+
+    def test_history_costs_no_key(self):
+        rebuild_from_backup(self.node)
+        self.node.stop()
+        zero(self.node, "history", None)
+        self.check_complete(result := salvage(self.node))
+        self.assertIn("The history was dropped", result.report)
+
+    def test_log_and_hard_state_cost_nothing_after_a_clean_stop(self):
+        node = self.node
+        revision = node.put("first", "earlier")
+        node.put("first", "v")
+        node.stop()
+        log, = files.segments_of(node)
+        files.overwrite(log, files.offsets_of_records(log.read_bytes())[-2], bytes(40))
+        self.check_refusal("already durable")
+        files.overwrite(node.data / "raft/hard_state", 0, b"damage")
+        self.check_refusal("hard_state is damaged")
+        self.check_complete(salvage(node))
+        self.assertEqual(node.ask("GET", f"/kv/first?at={revision}"), "earlier")
+
+    def test_checkpoint_that_is_older_than_the_log(self):
+        node = self.node
+        node.stop()
+        older = files.store_of(node).read_bytes()
+        node.start().put("between", "v")
+        rebuild_from_backup(node)
+        node.put("later", "v")
+        node.stop()
+        files.store_of(node).write_bytes(older)
+        self.check_refusal("conure.db was removed or replaced")
+        result = salvage(node)
+        self.assertEqual((result.values, result.labels("between")), (VALUES | {"later": "v"}, {"uncertain"}))
+
+    def check_lost_credentials(self):
+        node = self.node
+        rebuild_from_backup(node)
+        node.stop()
+        zero(node, "system")
+        result = salvage(node)
+        self.assertEqual((result.values, result.ranges), (VALUES, []))
+        self.assertEqual(request(node.start().http, "GET /kv/first")[0], 401)
+        self.assertNotEqual(request(node.etcd, "POST /v3/kv/range", body='{"key":"YQ=="}')[0], 200)
+
+    def test_lost_tokens_keep_authentication_on(self):
+        self.node.shell("token", "create", "old", "--all")
+        self.check_lost_credentials()
+        token = self.node.shell("token", "create", "new", "--all")
+        self.node.shell("token", "delete", "salvage")
+        self.assertEqual([request(self.node.http, "GET /kv/first", each)[0] for each in (None, token)], [401, 200])
+
+    def test_lost_users_keep_authentication_on(self):
+        self.node.v3("auth/user/add", name="root", password="secret")
+        self.node.v3("auth/user/grant", user="root", role="root")
+        self.node.v3("auth/enable")
+        self.check_lost_credentials()
+        self.node.shell("token", "delete", "salvage")
+        self.assertEqual(self.node.get("first"), "v")
+
+    def test_mistakes_create_no_data(self):
+        node, target = self.node, Node(BUILD, name="target", folder=self.node.folder)
+        node.shell("backup", node.folder / "backup")
+        for words, text in (([node.data], "stop it first"), ([node.folder / "backup"], "without --salvage"),
+                            ([node.folder], "cannot read"), ([node.data, "--at=5"], "cannot be used")):
+            done = launch(target, "restore", "--salvage", *words)
+            self.assertTrue(done.returncode and text in done.stdout and not files.store_of(target).exists(), done)
+        node.stop()
+        self.assertIn("Move the directory away", launch(node, "restore", "--salvage", node.data).stdout)
+        self.assertIn("No key is lost", launch(target, "restore", "--salvage", files.store_of(node)).stdout)
+
+
+class Three(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(BUILD, follower_mode="forward")
+        self.nodes = self.cluster.nodes
+        self.addCleanup(self.cluster.close)
+        fill(self.nodes[0].start())
+        rebuild_from_backup(self.nodes[0])
+        self.add(*self.nodes[1:])
+        for node in reversed(self.nodes):
+            node.stop()
+
+    def add(self, *nodes):
+        for node in nodes:
+            shutil.rmtree(node.data, ignore_errors=True)
+            node.start()
+        self.cluster.wait_until_healthy()
+        for node in self.nodes:
+            self.assertEqual(values_in(node.shell("export")), VALUES)
+
+    def test_different_bad_pages(self):
+        for i, node in enumerate(self.nodes):
+            self.assertTrue(files.flip_text(files.store_of(node), b"value of %d50" % i))
+        first, other = self.nodes[0], Node(BUILD)
+        self.assertEqual(salvage(first).labels("k/050"), {"lost"})
+        Salvaged(other, self.nodes[1].data)
+        with other:
+            (first.folder / "keys").write_text(other.shell("export", "k/0"))
+        first.start().shell("import", "--if-absent", first.folder / "keys")
+        self.add(*self.nodes[1:])
+
+    def test_recover_the_intact_node(self):
+        for node in self.nodes[1:]:
+            files.overwrite(files.segments_of(node)[-1], 20, b"damage")
+        done = launch(self.nodes[0], "recover", "--yes", f"--raft-addr={self.nodes[0].raft}")
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.nodes[0].start()
+        self.add(*self.nodes[1:])
+
+    def test_replace_the_data_without_a_hard_state(self):
+        files.overwrite(self.nodes[2].data / "raft/hard_state", 20, b"damage")
+        for node in self.nodes:
+            node.spawn()
+        self.assertNotEqual(self.nodes[2].child.wait(PATIENCE_S), 0)
+        self.add(self.nodes[2])
+
+    def test_keep_and_replace_the_data_that_the_others_have_lost(self):
+        *others, node = self.nodes
+        for each in others:
+            output_of("cp", "-a", each.data, each.data.with_suffix(".copy"))
+        for each in self.nodes:
+            each.spawn()
+        self.cluster.wait_until_healthy()
+        node.shell("put", "only here", "v")
+        self.assertEqual(node.get("only here"), "v")
+        node.stop()
+        for each in others:
+            move_aside(each)
+            each.data.with_suffix(".copy").rename(each.data)
+        for _ in range(3):  # so that their entries have later terms
+            for each in others:
+                each.stop()
+                each.spawn()
+            others[0].wait_until_ready()
+        for _ in range(10):
+            others[0].shell("put", "first", "v")
+        node.spawn().wait_until("the loss", lambda: "data_lost" in json.dumps(node.status()))
+        self.assertIn("only here", output_of(f"{BUILD}/conure-storaged", "--dump", move_aside(node) / "conure.db"))
+        self.add(node)
+
+
+if __name__ == "__main__":
+    run_tests()
