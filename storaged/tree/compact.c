@@ -7,8 +7,7 @@
 #include <assert.h>
 #include <errno.h>
 
-#define SPARE_PAGES_MIN 256u /* less than one MiB is not worth a round */
-#define ROUND_COMMITS 3u     /* until the moved pages are free and the file is truncated */
+#define ROUND_COMMITS 3u /* until the moved pages are free and the file is truncated */
 #define WAIT_COMMITS_MAX 4096u
 
 enum leaf_outcome {
@@ -155,9 +154,9 @@ static uint64_t compact_goal(const struct pager *pager)
     const struct freemap *map = pager_freemap(pager);
     uint64_t used = freemap_used(map) + views_held_pages(pager);
     uint64_t share = pager_is_tight(pager) ? COMPACT_TIGHT_SHARE : COMPACT_SHARE;
-    if (map->spare_count < used / share + SPARE_PAGES_MIN)
+    if (map->spare_count < used / share + COMPACT_SPARE_PAGES_MIN)
         return 0;
-    return used + used / 64 + SPARE_PAGES_MIN / 8; /* with some extra space */
+    return used + used / 64 + COMPACT_SPARE_PAGES_MIN / 8; /* with some extra space */
 }
 
 static bool compact_begin(struct compact *compact, struct pager *pager)

@@ -13,7 +13,8 @@
 
 /* A round begins if the free pages are more than this fraction (1/4) of the used pages. */
 #define COMPACT_SHARE 4u
-#define COMPACT_TIGHT_SHARE 32u /* the same in a tight file (pager_set_tight) */
+#define COMPACT_TIGHT_SHARE 32u      /* the same in a tight file (pager_set_tight) */
+#define COMPACT_SPARE_PAGES_MIN 256u /* less than one MiB is not worth a round */
 /* Requests wait for a step, so it ends after moving so many pages: at most twice as many, and one
  * value. */
 #define COMPACT_STEP_PAGES_SOFT 128u

@@ -12,8 +12,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define GROW_PAGES_MIN 256u /* the file grows by an eighth, but by at least this */
-#define GROW_PAGES_MAX 16384u
 #define RELEASE_PAGES 16u /* released in the free map in the time that one frame takes */
 
 /* The run itself may make the file longer. */
@@ -48,9 +46,9 @@ _Static_assert(FREEMAP_CLUSTER_PAGES *PAGE_BYTES == FILE_WRITEBACK_BYTES,
 static uint64_t growth_of(const struct pager *pager, uint64_t pages)
 {
     uint64_t step = pager->is_tight ? 0 : pages / 8;
-    if (step < GROW_PAGES_MIN)
-        return GROW_PAGES_MIN;
-    return step > GROW_PAGES_MAX ? GROW_PAGES_MAX : step;
+    if (step < PAGER_GROW_PAGES_MIN)
+        return PAGER_GROW_PAGES_MIN;
+    return step > PAGER_GROW_PAGES_MAX ? PAGER_GROW_PAGES_MAX : step;
 }
 
 static bool has_excess_pages(const struct pager *pager, uint64_t pages)

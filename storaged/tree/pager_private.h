@@ -11,7 +11,9 @@
 #include "storaged/tree/pager.h"
 #include "storaged/tree/view.h"
 
-#define PAGER_HUGE_PAGES 512u /* our pages in a huge page of the kernel */
+#define PAGER_HUGE_PAGES 512u     /* our pages in a huge page of the kernel */
+#define PAGER_GROW_PAGES_MIN 256u /* the file grows by an eighth, but by at least this */
+#define PAGER_GROW_PAGES_MAX 16384u
 
 struct frame {
     uint64_t number;
