@@ -299,6 +299,26 @@ START_TEST(test_locks_are_not_given_to_disconnected_clients)
 }
 END_TEST
 
+START_TEST(test_locks_that_are_free_are_not_given_to_disconnected_clients)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.result = &(struct command_result){.status = PROTO_STATUS_OK, .revision = 5};
+    fixture.lease.fence = 77;
+    fixture.on_storaged = keep_wait;
+    wait_calls = 0;
+    int fd = send_acquire("ttl=600s&wait=30s", "");
+    while (!fixture.last_command.length)
+        loop_turn(fixture.front.loop, 1);
+    shutdown(fd, SHUT_WR);
+    for (char byte; !wait_calls; fixture_turn(&fixture, 1))
+        ck_assert_msg(recv(fd, &byte, 1, 0) <= 0, "the client gets the lock");
+    answer_wait();
+    expect_end(LEASE_END);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
 /* A client that is killed may end its connection with RST. */
 START_TEST(test_locks_notice_disconnected_clients)
 {
@@ -397,7 +417,9 @@ UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_
           test_locks_wait_again_after_a_refusal, test_locks_renew_the_lease_of_a_waiting_client,
           test_locks_tell_clients_whose_lease_has_expired,
           test_locks_end_with_the_time_of_the_client,
-          test_locks_are_not_given_to_disconnected_clients, test_locks_notice_disconnected_clients,
-          test_locks_end_with_the_node, test_locks_confirm_the_owner_if_the_request_is_repeated,
+          test_locks_are_not_given_to_disconnected_clients,
+          test_locks_that_are_free_are_not_given_to_disconnected_clients,
+          test_locks_notice_disconnected_clients, test_locks_end_with_the_node,
+          test_locks_confirm_the_owner_if_the_request_is_repeated,
           test_locks_keep_the_position_of_clients_that_can_return,
           test_locks_do_not_begin_to_wait_while_the_node_ends)

@@ -6,13 +6,14 @@ foreach name : ['bus_route_name', 'clock_monotonic_ms', 'clock_monotonic_us', 'c
   'peers_invite_free', 'datadir_lock_directory']
   whole_wraps += '-Wl,--wrap=' + name
 endforeach
+own_wraps = {'test_log_limits': ['-Wl,--wrap=worker_drain'], 'test_repair_offer': ['-Wl,--wrap=bus_reply']}
 whole_world = static_library('raftd_world', 'members.c', 'storaged.c', 'world.c', '../proxy.c',
   c_args: '-Wno-unused-parameter',
   dependencies: [raftd_dep, check], implicit_include_directories: false)
 foreach name : ['test_backlog', 'test_backup_times', 'test_health', 'test_forwarding', 'test_lease_races', 'test_log_limits',
-  'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_request_limits']
+  'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_repair_offer', 'test_request_limits']
   whole_test = executable('raftd_' + name, name + '.c', link_whole: whole_world,
-    link_args: whole_wraps + (name == 'test_log_limits' ? ['-Wl,--wrap=worker_drain'] : []),
+    link_args: whole_wraps + own_wraps.get(name, []),
     dependencies: [raftd_dep, check], implicit_include_directories: false)
   test(name, whole_test, suite: ['unit', 'raftd'], timeout: 300)
   if name == 'test_log_limits'

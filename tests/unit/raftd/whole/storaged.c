@@ -124,3 +124,14 @@ void storaged_stop(void)
 {
     bus_server_free(server);
 }
+
+void storaged_start_again(void)
+{
+    storaged.restarts++;
+    storaged_start();
+    while (feed_storaged_hello(raftd.feed)->boot_epoch != 7 + storaged.restarts) {
+        world_advance(1);
+        loop_turn(raftd.loop, 1);
+    }
+    world_settle();
+}

@@ -163,6 +163,20 @@ START_TEST(test_slow_leader_hands_over_to_a_faster_quorum_and_later_each_time)
 }
 END_TEST
 
+/* No single outage is long enough. */
+START_TEST(test_leader_whose_storaged_crashes_in_a_loop_hands_over)
+{
+    world_start(3);
+    for (unsigned crashes = 0; !raftd.handover.next_ms; crashes++) {
+        ck_assert_uint_le(crashes, ELECTION_MS / STEP_MS);
+        storaged_stop();
+        report(PROTO_STATUS_OK, 0, STEP_MS);
+        storaged_start_again();
+    }
+    world_stop();
+}
+END_TEST
+
 static void receive_steady_sample(uint64_t from)
 {
     struct buffer message = {0};
@@ -203,7 +217,8 @@ START_TEST(test_steady_httpd_is_remembered_when_members_change)
 }
 END_TEST
 
-UNIT_MAIN("health", test_lone_node_has_no_others_and_probes_nothing,
+UNIT_MAIN("health", test_leader_whose_storaged_crashes_in_a_loop_hands_over,
+          test_lone_node_has_no_others_and_probes_nothing,
           test_others_may_serve_unless_they_have_just_denied_it,
           test_lag_is_measured_against_the_others,
           test_leader_that_differs_hands_over_and_serves_nothing,

@@ -137,7 +137,22 @@ START_TEST(test_hung_processes_delay_an_expiry_by_a_second)
 }
 END_TEST
 
-UNIT_MAIN("lease_races", test_renewal_waits_only_for_committed_entries,
+/* The new process would let leases expire without a barrier until it gets LEASE_DUE. */
+START_TEST(test_restart_of_storaged_cancels_the_barrier)
+{
+    world_start(3);
+    bus_reply(&storaged.due_route, PROTO_LEASE_DUE_OK, lease_due_message(7));
+    world_settle();
+    unsigned calls = storaged.calls[PROTO_LEASE_DUE];
+    storaged_stop();
+    storaged_start_again();
+    ck_assert_uint_eq(storaged.calls[PROTO_LEASE_DUE], calls + 1);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("lease_races", test_restart_of_storaged_cancels_the_barrier,
+          test_renewal_waits_only_for_committed_entries,
           test_renewal_waits_for_an_expiry_after_a_restart_of_storaged,
           test_renewal_alone_replaces_a_leader_whose_storaged_hangs,
           test_poll_waits_for_the_whole_log, test_report_for_an_earlier_leadership_is_ignored,

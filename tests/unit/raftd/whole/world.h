@@ -85,6 +85,8 @@ extern struct storaged {
 void storaged_start(void);
 void storaged_stop(void);
 void storaged_resume(void);
+/* Starts a new process after storaged_stop, and waits until raftd is connected. */
+void storaged_start_again(void);
 
 /* ---- members.c ---- */
 
