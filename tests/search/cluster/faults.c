@@ -1,16 +1,13 @@
 #include "tests/search/cluster/faults.h"
 
-#include "common/datadir.h"
 #include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/damage.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/machine/network.h"
 #include "tests/search/cluster/operator.h"
 #include "tests/search/cluster/plan.h"
 
-#include <fcntl.h>
 #include <sys/param.h>
-#include <unistd.h>
-
-#define PAGE_BYTES 4096u
 
 /* One fault at one node. Its function begins it, waits while it lasts, and ends it. */
 struct injection {
@@ -30,7 +27,6 @@ struct fault {
 unsigned faults_count;
 static unsigned running_count;
 static bool is_ending, is_changing_members, have_members_changed;
-static struct node *damaged_node;
 
 /* Waits for at most `us`. False: the fault is over. */
 static bool lasts(const struct injection *injection, uint64_t us)
@@ -109,13 +105,45 @@ static void cut_all_power(struct injection *injection)
     }
 }
 
+/* Few moments have anything to lose. If the step does not come, the power fails at the end. */
+static bool await_step(struct injection *injection)
+{
+    static const char *const steps[] = {
+        "sync *",      "sync raft/*.log", "sync raft/*.log",        "sync raft/hard_state*",
+        "sync store*", "rename *",        "rename raft/hard_state", "rename store/*",
+        "unlink *"};
+    const char *step = steps[random_below(COUNT(steps))];
+    uint64_t began_us = now_us;
+    while (!node_await_step(injection->node, step, now_us + 200 * MS))
+        if (is_ending || now_us > began_us + 6 * SECOND)
+            return false;
+    injection->until_us += now_us - began_us;
+    if (*step != 'u')
+        goal_reach(*step == 's' ? "a power loss at a sync" : "a power loss at a rename");
+    return true;
+}
+
+static void aim_power_loss(struct injection *injection)
+{
+    (void)await_step(injection);
+    cut_power(injection);
+}
+
+static void aim_power_loss_of_all(struct injection *injection)
+{
+    if (await_step(injection))
+        goal_reach("an aimed power loss of all nodes");
+    cut_all_power(injection);
+}
+
 static void shift_clock(struct injection *injection)
 {
     int64_t us = (int64_t)random_scale(SECOND, 400 * 86400 * SECOND) * (one_in(2) ? 1 : -1);
-    node_excuse(injection->node, HAD_WRONG_CLOCK);
+    excuse_begin(injection->node, HAD_WRONG_CLOCK);
     injection->node->machine->clock_error_us += us;
     await_end(injection);
     injection->node->machine->clock_error_us -= us;
+    excuse_end_later(injection->node, HAD_WRONG_CLOCK);
 }
 
 /* ---- the network ---- */
@@ -182,47 +210,85 @@ static void hang_disk(struct injection *injection)
 
 static void fail_disk(struct injection *injection)
 {
-    node_excuse(injection->node, WAS_DEAD);
+    excuse_begin(injection->node, WAS_DEAD);
     injection->node->machine->disk.is_dead = true;
     await_end(injection);
     injection->node->machine->disk.is_dead = false;
+    excuse_end_later(injection->node, WAS_DEAD);
 }
 
 static void fill_disk(struct injection *injection)
 {
     struct node *node = injection->node;
-    node_excuse(node, WAS_FULL);
+    excuse_begin(node, WAS_FULL);
     node_begin_epoch(node);
     node->is_full = true;
     node->machine->disk.free_bytes = one_in(2) ? 0 : random_scale(4096, 32 << 20);
     await_end(injection);
     node->machine->disk.free_bytes = DISK_BYTES;
     node->is_full = false;
+    excuse_end_later(node, WAS_FULL);
     node_begin_epoch(node);
 }
 
-/* Always on the same node, because nothing tells when all damage has been found. */
-static void damage_store(struct injection *injection)
+/* A quorum stays intact, because any fewer nodes may all be behind. */
+static struct node *node_to_damage(struct node *node)
 {
-    damaged_node = damaged_node ? damaged_node : injection->node;
-    injection->is_skipped =
-        faccessat(damaged_node->machine->disk.folder_fd, DATADIR_REPLICATED_PATH, F_OK, 0);
+    while (excused_nodes(WAS_DAMAGED) >= (plan.nodes - 1) / 2 && !(node->excuses & WAS_DAMAGED))
+        node = random_node();
+    return node;
+}
+
+/* While the fault lasts, the operator starts no scrub. */
+static void spoil_store(struct injection *injection)
+{
+    struct node *node = node_to_damage(injection->node);
+    injection->is_skipped = !damage_store(node);
     if (injection->is_skipped)
-        return; /* it has not joined yet, so nobody would repair it */
-    int fd = openat(damaged_node->machine->disk.folder_fd, DATADIR_TREE_PATH, O_RDWR);
-    uint8_t page[PAGE_BYTES];
-    trace("fault", "damages n%u", damaged_node->number);
-    node_excuse(damaged_node, WAS_DAMAGED);
-    /* The operator allows further repairs. */
-    (void)unlinkat(damaged_node->machine->disk.folder_fd, DATADIR_REPAIRS_PATH, 0);
-    for (unsigned i = 0; i < 8; i++) {
-        off_t at = (off_t)(random_scale(2, 256) * PAGE_BYTES);
-        if (pread(fd, page, sizeof(page), at) != sizeof(page))
-            continue;
-        page[random_below(PAGE_BYTES)] ^= 1;
-        REQUIRE(pwrite(fd, page, sizeof(page), at) > 0, "cannot damage a page");
+        return;
+    await_end(injection);
+    excuse_end_later(node, HAD_BAD_STORE);
+}
+
+/* A node without a log counts as down, and so does one that is being replaced. */
+static void spoil_log(struct injection *injection)
+{
+    struct node *node = node_to_damage(injection->node);
+    injection->is_skipped =
+        is_changing_members || !damage_log(node, (enum log_place)random_below(LOG_PLACES));
+    if (injection->is_skipped)
+        return;
+    if (!one_in(3))
+        (one_in(2) ? process_kill : process_terminate)(&node->machine->processes[RAFTD]);
+    await_end(injection);
+    excuse_end_later(node, HAD_BAD_LOG);
+}
+
+/* A running raftd seldom reads, so it often restarts, too. */
+static void fail_reads_of(struct injection *injection, struct node *first, unsigned count)
+{
+    bool restarts = one_in(2), is_cached = restarts && one_in(2);
+    for (struct node *node = first; node < first + count; node++) {
+        if (restarts)
+            process_kill(&node->machine->processes[RAFTD]);
     }
-    (void)close(fd);
+    (void)lasts(injection, restarts ? random_below(200 * MS) : 0);
+    for (struct node *node = first; node < first + count; node++)
+        read_errors_begin(node, is_cached);
+    (void)lasts(injection, random_scale(500 * MS, 2 * SECOND));
+    for (struct node *node = first; node < first + count; node++)
+        read_errors_end(node);
+}
+
+static void fail_reads(struct injection *injection)
+{
+    fail_reads_of(injection, injection->node, 1);
+}
+
+static void fail_all_reads(struct injection *injection)
+{
+    fail_reads_of(injection, nodes, plan.nodes);
+    goal_reach("read errors on all nodes");
 }
 
 /* ---- members; one change at a time, because two could destroy the quorum permanently ---- */
@@ -233,7 +299,7 @@ static void change_members(struct injection *injection, void (*change)(struct no
     if (is_changing_members || (change == operator_remove && plan.has_members_file))
         return;
     is_changing_members = true;
-    if (operator_finds_all_ready() && !is_ending) {
+    if (operator_finds_all_ready() && !is_ending && !excused_nodes(HAD_BAD_LOG)) {
         injection->is_skipped = false;
         have_members_changed = true;
         change(injection->node);
@@ -272,16 +338,21 @@ static const struct fault faults[] = {
     {"stop node", stop_node, true},
     {"power loss", cut_power, true},
     {"power loss of all", cut_all_power},
+    {"aimed power loss", aim_power_loss},
+    {"aimed power loss of all", aim_power_loss_of_all},
     {"clock jump", shift_clock, true},
     {"isolate", isolate, true},
     {"cut one way", cut_one_way, true},
-    {"cut pair", cut_pair},
+    {"cut pair", cut_pair, true},
     {"delay", delay_links},
     {"slow disk", slow_disk, true},
     {"hung disk", hang_disk, true},
     {"dead disk", fail_disk, true},
     {"full disk", fill_disk, true},
-    {"damage", damage_store},
+    {"damaged store", spoil_store},
+    {"damaged log", spoil_log},
+    {"read errors", fail_reads},
+    {"read errors of all", fail_all_reads},
     {"lost volume", lose_volume},
     {"remove", remove_member},
     {"transfer", transfer_leadership},
@@ -322,12 +393,17 @@ static struct injection *inject(const struct fault *fault, struct node *node, ui
     return injection;
 }
 
-void faults_begin(const char *name, struct node *node, enum daemon daemon)
+static const struct fault *fault_named(const char *name)
 {
     const struct fault *fault = faults;
     while (strcmp(fault->name, name) != 0)
         REQUIRE(++fault < faults + COUNT(faults), "there is no fault %s", name);
-    inject(fault, node, NEVER)->process = &node->machine->processes[daemon];
+    return fault;
+}
+
+void faults_begin(const char *name, struct node *node, enum daemon daemon)
+{
+    inject(fault_named(name), node, NEVER)->process = &node->machine->processes[daemon];
 }
 
 static struct node *choose_node(void)
@@ -366,15 +442,21 @@ bool faults_have_changed_members(void)
     return have_members_changed;
 }
 
-struct node *faults_break_one_node(void)
+struct node *faults_break_one_node(uint64_t settle_us)
 {
-    struct node *node = damaged_node ? damaged_node : one_in(2) ? latest_leader : random_node();
-    const struct fault *fault;
-    do
+    struct node *node = one_in(2) ? latest_leader : random_node();
+    bool has_damage = excused_nodes(WAS_DAMAGED);
+    while (has_damage && !(node->excuses & WAS_DAMAGED))
+        node = random_node();
+    const struct fault *fault = plan.kind == DRILLS ? fault_named("cut pair") : NULL;
+    while (!fault || !fault->can_last || (has_damage && fault->run == cut_pair))
         fault = &faults[random_below(COUNT(faults))];
-    while (!fault->can_last);
-    inject(fault, node, NEVER);
-    return node;
+    struct node *other = inject(fault, node, NEVER)->other;
+    pause_us(settle_us);
+    if (fault->run != cut_pair)
+        return node;
+    goal_reach("a lasting cut between two nodes");
+    return node == latest_leader ? other : node;
 }
 
 void faults_cause_disaster(void)

@@ -11,11 +11,14 @@ void faults_inject(uint64_t until_us);
 void faults_begin(const char *name, struct node *node, enum daemon daemon);
 /* Whether the members may have changed, so that the operator must complete the cluster first. */
 bool faults_have_changed_members(void);
-/* Gives one node a fault that lasts until faults_end, and returns the node. */
-struct node *faults_break_one_node(void);
+/* Gives one node a fault that lasts until faults_end, and returns the node after this time. Of two
+ * nodes that cannot reach each other, it is one that does not lead. */
+struct node *faults_break_one_node(uint64_t settle_us);
 void faults_end(void);
 /* drills.c: instead of faults_inject, one fault after the other. */
 void drills_run(void);
+/* disk_drills.c: the same for power losses, damage and read errors. */
+void disk_drills_run(void);
 /* slowness.c: all nodes are slow for a while, and must make progress. */
 void slowness_run(void);
 /* All nodes but one lose their data while that one is unreachable. */

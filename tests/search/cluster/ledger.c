@@ -1,5 +1,6 @@
 #include "tests/search/cluster/ledger.h"
 
+#include "storaged/history/recorder.h"
 #include "tests/search/cluster/machine/process.h"
 #include "tests/search/cluster/plan.h"
 
@@ -8,25 +9,32 @@
 #include <sys/param.h>
 
 #define CHANGES_MAX 200000u
+#define CHANGE_BYTES 100u /* at most, in the history, without the replaced value */
 
 static struct write writes[CHANGES_MAX];
 static struct version versions[CHANGES_MAX];
 static size_t writes_count, versions_count;
+static bool has_large_values;
 
 /* ---- writes ---- */
 
 /* The value begins with the number of the write. */
-struct write *write_new(unsigned keys)
+struct write *write_of_size(unsigned keys, uint64_t bytes)
 {
     struct buffer value = {0};
     REQUIRE(writes_count < CHANGES_MAX, "too many writes");
     buffer_printf(&value, "%zu-", writes_count);
-    for (uint64_t i = random_scale(1, plan.value_bytes); i; i--)
+    for (uint64_t i = bytes; i; i--)
         buffer_append(&value, &(char){(char)('a' + (i * writes_count) % 26)}, 1);
     buffer_append(&value, "", 1);
     writes[writes_count] =
         (struct write){(char *)value.bytes, keys, now_us, .expected = ANY_REVISION};
     return &writes[writes_count++];
+}
+
+struct write *write_new(unsigned keys)
+{
+    return write_of_size(keys, random_scale(1, plan.value_bytes));
 }
 
 void write_refuse(struct write *write)
@@ -60,7 +68,7 @@ void ledger_allow_deletion(const char *key, int count)
     static struct {
         const char *key;
         int count;
-    } allowed[16];
+    } allowed[64];
     unsigned i = 0;
     while (allowed[i].key && strcmp(allowed[i].key, key) != 0)
         REQUIRE(++i < COUNT(allowed), "too many keys are deleted");
@@ -74,6 +82,45 @@ void ledger_check_writes(void)
     for (const struct write *write = writes; write < writes + writes_count; write++)
         REQUIRE(!write->applied || write->applied == write->keys, "%.12s is half applied",
                 write->value);
+}
+
+/* ---- sizes ---- */
+
+static uint64_t live_bytes_of(const struct version *version)
+{
+    return version->kind == WATCH_PUT ? strlen(version->key) + strlen(version->value) : 0;
+}
+
+/* The history keeps the replaced value, a large one in whole pages. */
+static void add_sizes(struct version *version, const struct version *last)
+{
+    uint64_t old_bytes = live_bytes_of(ledger_at(version->key, ANY_REVISION));
+    bool is_large = old_bytes + CHANGE_BYTES > CHANGE_BLOCK_BYTES_MAX;
+    has_large_values |= is_large;
+    version->live_bytes = last->live_bytes + live_bytes_of(version) - old_bytes;
+    version->history_bytes =
+        last->history_bytes + CHANGE_BYTES + old_bytes + (is_large ? PAGE_BYTES : 0);
+}
+
+uint64_t ledger_live_bytes(uint64_t revision)
+{
+    return versions[MAX(ledger_after(revision), 1) - 1].live_bytes;
+}
+
+bool ledger_was_at_quota(uint64_t revision)
+{
+    for (size_t i = MAX(ledger_after(revision), 1) - 1; plan.quota_bytes && i < versions_count; i++)
+        if (versions[i].live_bytes >= plan.quota_bytes)
+            return true;
+    return false;
+}
+
+/* The oldest block is kept or deleted as a whole, together with its large values. */
+uint64_t ledger_history_bytes(uint64_t revision)
+{
+    return versions[versions_count - 1].history_bytes -
+           versions[MAX(ledger_after(revision), 1) - 1].history_bytes + CHANGE_BLOCK_BYTES_MAX +
+           (has_large_values ? RECORDER_VALUES_BYTES_SOFT + 5 * PAGE_BYTES : 0);
 }
 
 /* ---- changes ---- */
@@ -108,6 +155,7 @@ void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, stru
         apply_write(version);
     else if (kind != WATCH_PUT && version->key[0] != 'l')
         ledger_allow_deletion(version->key, -1);
+    add_sizes(version, position ? version - 1 : &(struct version){0});
     versions_count++;
 }
 

@@ -25,10 +25,13 @@ struct version {
     uint64_t revision, applied_us;
     enum watch_kind kind;
     const char *key, *value;
-    uint64_t proposed_us; /* the leader has dated it no earlier */
+    uint64_t proposed_us;   /* the leader has dated it no earlier */
+    uint64_t live_bytes;    /* of all keys and values after it */
+    uint64_t history_bytes; /* at most, of all changes up to it */
 };
 
 struct write *write_new(unsigned keys);
+struct write *write_of_size(unsigned keys, uint64_t bytes);
 void write_refuse(struct write *write);
 
 /* A client may delete the key once more, or with -1 once less. Keys that begin with "l" need no such request,
@@ -39,6 +42,12 @@ void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, stru
                  struct bytes value);
 /* Each write must be applied to all its keys, or to none. */
 void ledger_check_writes(void);
+
+uint64_t ledger_live_bytes(uint64_t revision);
+/* Whether the keys and values have filled the quota at this revision or later. */
+bool ledger_was_at_quota(uint64_t revision);
+/* At most so large is a history that reaches back to this revision. */
+uint64_t ledger_history_bytes(uint64_t revision);
 
 /* The revision of the newest change. */
 uint64_t ledger_revision(void);

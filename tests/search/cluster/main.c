@@ -1,4 +1,5 @@
 /* conure-sim-cluster runs one seed after the other, each in a process of its own. See README.md. */
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/machine/process.h"
 #include "tests/search/cluster/story.h"
 
@@ -18,12 +19,13 @@
 #include <unistd.h>
 
 #define USAGE                                                                                      \
-    "usage: conure-sim-cluster [--seed N] [--seeds COUNT] [--twice] [--keep-going] [--verbose]"
+    "usage: conure-sim-cluster [--seed N] [--seeds COUNT] [--goals] [--twice] [--keep-going] "     \
+    "[--verbose]"
 #define CPU_SECONDS_MAX 300 /* of a run; more means that a daemon is in an endless loop */
 
 static struct {
     uint64_t seed, seeds;
-    bool is_twice, keeps_going;
+    bool has_goals, is_twice, keeps_going;
 } options = {.seed = 1, .seeds = 1};
 
 static uint64_t parse_number(const char *text)
@@ -39,18 +41,16 @@ static uint64_t parse_number(const char *text)
 static void parse_options(int argc, char **argv)
 {
     static const struct option names[] = {
-        {"seed", required_argument, NULL, 's'},
-        {"seeds", required_argument, NULL, 'n'},
-        {"twice", no_argument, NULL, 't'},
-        {"keep-going", no_argument, NULL, 'k'},
-        {"verbose", no_argument, NULL, 'v'},
-        {"help", no_argument, NULL, 'h'},
-        {NULL},
+        {"seed", required_argument, NULL, 's'}, {"seeds", required_argument, NULL, 'n'},
+        {"goals", no_argument, NULL, 'g'},      {"twice", no_argument, NULL, 't'},
+        {"keep-going", no_argument, NULL, 'k'}, {"verbose", no_argument, NULL, 'v'},
+        {"help", no_argument, NULL, 'h'},       {NULL},
     };
     int option;
     while ((option = getopt_long(argc, argv, "", names, NULL)) > 0 && option != '?') {
         options.seed = option == 's' ? parse_number(optarg) : options.seed;
         options.seeds = option == 'n' ? parse_number(optarg) : options.seeds;
+        options.has_goals |= option == 'g';
         options.is_twice |= option == 't';
         options.keeps_going |= option == 'k';
         is_verbose |= option == 'v';
@@ -90,14 +90,19 @@ static void handle_signals(void)
     static const struct {
         int number;
         void (*handler)(int);
-    } signals[] = {{SIGABRT, on_crash}, {SIGBUS, on_crash},  {SIGFPE, on_crash},
-                   {SIGSEGV, on_crash}, {SIGXCPU, on_crash}, {SIGHUP, on_stop},
-                   {SIGINT, on_stop},   {SIGPIPE, on_stop},  {SIGTERM, on_stop}};
+    } signals[] = {{SIGABRT, on_crash}, {SIGFPE, on_crash}, {SIGSEGV, on_crash},
+                   {SIGXCPU, on_crash}, {SIGHUP, on_stop},  {SIGINT, on_stop},
+                   {SIGPIPE, on_stop},  {SIGTERM, on_stop}};
     (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
     for (unsigned i = 0; i < COUNT(signals); i++) {
         struct sigaction action = {.sa_handler = signals[i].handler, .sa_flags = SA_ONSTACK};
         (void)sigaction(signals[i].number, &action, NULL);
     }
+    /* The handler of a daemon may wait or exit, so it needs the stack of its task. */
+    (void)sigaction(SIGBUS,
+                    &(struct sigaction){.sa_sigaction = process_on_bus_error,
+                                        .sa_flags = SA_SIGINFO | SA_NODEFER},
+                    NULL);
 }
 
 static _Noreturn void run_here(uint64_t seed, struct outcome *ret_outcome)
@@ -149,6 +154,7 @@ int main(int argc, char **argv)
         uint64_t seed = options.seed + passed + failed;
         if (passes(seed, outcomes)) {
             passed++;
+            goals_add_run(outcomes->goals);
             total.simulated_us += outcomes->simulated_us;
             total.faults += outcomes->faults;
             total.requests += outcomes->requests;
@@ -161,5 +167,5 @@ int main(int argc, char **argv)
         "%lu seeds passed, with %lu simulated seconds, %lu faults and %lu requests; %lu failed\n",
         passed, total.simulated_us / SECOND, total.faults, total.requests, failed);
     free(program);
-    return failed > 0;
+    return (options.has_goals && (!failed || options.keeps_going) && !goals_report()) || failed;
 }

@@ -1,21 +1,21 @@
 # See README.md. The functions whose calls go to machine/ instead:
 replaced = [
   # process.c
-  '_exit', 'exit', 'mmap64', 'munmap',
+  '_exit', 'exit', 'mmap64', 'munmap', 'sigaction',
   # system.c
   'clock_gettime', 'time', 'nanosleep', 'getrandom', 'pthread_create', 'pthread_join', 'pthread_mutex_lock',
   'pthread_mutex_unlock', 'pthread_cond_wait', 'pthread_cond_broadcast', 'sem_wait', 'sem_post', 'atexit',
   'bus_descriptor_dup', 'datadir_lock_time_ms', 'fault_check', 'flock',
   'getpid', 'memory_limit_bytes', 'sandbox_enter', 'setrlimit64',
-  'sigaction', 'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify',
+  'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify',
   # descriptors.c
   'close', 'fcntl64', 'epoll_create1', 'epoll_ctl', 'epoll_wait', 'epoll_pwait2', 'poll', 'eventfd', 'signalfd', 'read',
   'write', 'inherit_listen_fd', 'listener_open_local', 'accept4', 'getsockopt', 'recv', 'sendmsg', 'shutdown',
   # disk.c
   'statvfs64',
-  # witness.c
-  'history_add',
 ]
+# Those that witness.c sees in storaged:
+witnessed = ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk']
 
 simulated = {'implicit_include_directories': false}
 # A shared library, because libgcc.a has a __wrap_pthread_create that would otherwise be linked.
@@ -28,7 +28,8 @@ machine_lib = shared_library('machine', 'machine/curl.c', 'machine/descriptors.c
 # Besides main.c, only the sources that enforce a limit of small_limits.h are compiled again. They precede the libraries.
 modules = []
 foreach name, more : {
-  'storaged': ['storaged/history/recent.c', 'storaged/serve/snapshots.c', 'tests/search/cluster/witness.c'],
+  'storaged': ['storaged/history/recent.c', 'storaged/serve/scan/walk.c', 'storaged/serve/snapshots.c',
+    'storaged/store/checkpoint.c', 'storaged/tree/compact.c', 'storaged/tree/pager_commit.c', 'tests/search/cluster/witness.c'],
   'raftd': ['raftd/consensus/log.c', 'raftd/disk/log_files.c', 'raftd/disk/log_load.c', 'raftd/disk/log_truncate.c',
     'raftd/disk/log_write.c', 'raftd/disk/writer.c', 'raftd/replication/feed.c', 'raftd/replication/replicate.c'],
   'httpd': ['httpd/backend/reads/changes.c'],
@@ -42,19 +43,21 @@ foreach name, more : {
   modules += shared_module(name, sources, name_prefix: '', link_with: machine_lib,
     dependencies: {'storaged': storaged_dep, 'raftd': raftd_dep, 'httpd': httpd_dep, 'etcdd': etcd_dep}[name],
     c_args: ['-DSMALL_' + name.to_upper(), '-include', meson.current_source_dir() / 'small_limits.h'],
-    link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced), kwargs: simulated)
+    link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced + (name == 'storaged' ? witnessed : [])), kwargs: simulated)
 endforeach
 
-sim_cluster = executable('conure-sim-cluster', 'drills.c', 'faults.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c',
-  'slowness.c', 'story.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
-  'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [common_dep, cjson],
+sim_cluster = executable('conure-sim-cluster', 'damage.c', 'disk_drills.c', 'drills.c', 'excuses.c', 'faults.c', 'goals.c',
+  'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c',
+  'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
+  'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [proto_dep, cjson],
   export_dynamic: true, kwargs: simulated)
 
 foreach first : ['1', '31']
-  test('sim_cluster_from_' + first, sim_cluster, args: ['--seed', first, '--seeds', '30'], suite: 'sim', timeout: 300, priority: 30)
+  test('sim_cluster_from_' + first, sim_cluster, args: ['--seed', first, '--seeds', '30', '--goals'],
+    suite: 'sim', timeout: 400, priority: 30)
 endforeach
 test('sim_cluster_same_seed_same_run', sim_cluster, args: ['--seed', '61', '--seeds', '2', '--twice'],
   suite: ['sim', 'short_search'], timeout: 120)
-test('sim_cluster_nightly', fresh_seed, args: [sim_cluster, '--seeds', '600'], suite: ['nightly', 'models'], timeout: 3600)
+test('sim_cluster_nightly', fresh_seed, args: [sim_cluster, '--seeds', '600', '--goals'], suite: ['nightly', 'models'], timeout: 3600)
 test('sim_cluster_mutants', find_program('mutants.py'), depends: sim_cluster,
   args: [meson.project_source_root(), meson.current_build_dir() / 'mutants'], suite: ['nightly', 'mutants'], timeout: 7200)

@@ -2,6 +2,8 @@
 
 #include "common/error.h"
 #include "deploy/launch/launch_limits.h"
+#include "tests/search/cluster/goals.h"
+#include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/machine/network.h"
 #include "tests/search/cluster/plan.h"
 
@@ -12,24 +14,25 @@ static const struct {
     const char *event;
     unsigned excuses;
 } errors[] = {
-    {"checkpoint_failed", WAS_DEAD | WAS_DAMAGED},
-    {"disk_failed", WAS_DEAD | WAS_FULL},
+    {"checkpoint_failed", WAS_DEAD | STORE_FAILED},
+    {"disk_failed", WAS_DEAD | WAS_FULL | LOG_FAILED},
     {"disk_full", WAS_FULL},
     {"displaced", WAS_REPLACED},
-    {"entry_not_applied", WAS_DAMAGED},
+    {"entry_not_applied", STORE_FAILED},
     {"file_growth_failed", WAS_DEAD | WAS_FULL},
-    {"page_damaged", WAS_DAMAGED},
-    {"scrub_found_damage", WAS_DAMAGED},
+    {"hard_state_damaged", WAS_UNREADABLE},
+    {"log_damaged", LOG_FAILED},
+    {"page_damaged", STORE_FAILED},
+    {"scrub_found_damage", MAY_REPAIR},
     {"seeds_wrong", WAS_REPLACED}, /* a new leader takes the old member for running at first */
     {"snapshot_too_large", WAS_FULL},
-    {"start_failed", WAS_DEAD | WAS_FULL},
-    {"store_replacement_failed", WAS_DEAD},
-    {"store_unusable", WAS_DAMAGED},
+    {"start_failed", WAS_DEAD | WAS_UNREADABLE | WAS_FULL},
+    {"store_replacement_failed", WAS_DEAD | STORE_FAILED},
+    {"store_unusable", STORE_FAILED},
 };
 
 struct node nodes[NODES_MAX], *latest_leader;
 uint64_t newest_term;
-unsigned all_excuses;
 const char logged_event;
 static const char *disks_folder;
 
@@ -51,7 +54,12 @@ static void check_log_line(const struct process *process, const char *line)
     for (unsigned i = 0; i < COUNT(errors); i++)
         if (node->excuses & errors[i].excuses && strstr(event, errors[i].event) == event)
             is_error = false;
+    if (strstr(event, "quota_reached ") == event) /* a restart may replay any revision */
+        is_error = !ledger_was_at_quota(0);
     REQUIRE(!is_error, "%s logs an error: %s", process->name, event);
+    REQUIRE(node->excuses & MAY_REPAIR || strstr(event, "repair_begun ") != event,
+            "%s repairs what no fault has damaged: %s", process->name, event);
+    goals_note_event(event);
     /* No fault changes a state without breaking a checksum. */
     REQUIRE(strstr(event, "state_differs") != event, "%s gives a false verdict: %s", process->name,
             event);
@@ -74,7 +82,7 @@ static void check_exit(const struct node *node, const struct process *process)
 {
     int code = process->exit_code;
     REQUIRE(code == EXIT_KILLED || (code == EXIT_CODE_OK && process->is_terminated) ||
-                (code == EXIT_CODE_FAILURE && node->excuses & (WAS_DEAD | WAS_FULL | WAS_DAMAGED)),
+                (code == EXIT_CODE_FAILURE && node->excuses & (WAS_DEAD | WAS_FULL | MAY_REPAIR)),
             "%s exits with %d", process->name, code);
 }
 
@@ -86,7 +94,7 @@ static void *supervise(void *context)
         do
             pause_us(backoff_ms * MS - random_below(backoff_ms * MS / 4));
         while (node->stops || node->power_cuts);
-        if (process->daemon == STORAGED && node->excuses & WAS_DAMAGED)
+        if (process->daemon == STORAGED && node->excuses & HAD_BAD_STORE)
             node_begin_epoch(node); /* it may open the checkpoint before the last one */
         uint64_t started_us = now_us;
         process_start(process);
@@ -120,10 +128,13 @@ bool node_stop(struct node *node, uint64_t until_us)
 
 /* ---- machines ---- */
 
-void node_excuse(struct node *node, enum excuse excuse)
+bool node_await_step(struct node *node, const char *pattern, uint64_t until_us)
 {
-    node->excuses |= excuse;
-    all_excuses |= excuse;
+    struct trap trap = {pattern};
+    LIST_INSERT_HEAD(&node->machine->disk.traps, &trap, link);
+    wait_on(&trap, until_us);
+    LIST_REMOVE(&trap, link);
+    return trap.is_sprung;
 }
 
 void node_begin_epoch(struct node *node)
@@ -158,7 +169,8 @@ static void start_with_new_disk(struct node *node)
 
 void node_replace_disk(struct node *node)
 {
-    node_excuse(node, WAS_REPLACED);
+    excuse_begin(node, WAS_REPLACED);
+    excuse_end_later(node, WAS_REPLACED);
     node_cut_power(node);
     start_with_new_disk(node);
 }

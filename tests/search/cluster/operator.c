@@ -23,6 +23,34 @@ static bool has_membership(struct client *client, const char *membership)
            !strcmp(json_get_text(client->json, "membership"), membership);
 }
 
+bool operator_finds_ready(struct node *node)
+{
+    struct client *client = operator_at(node);
+    uint64_t revision = ledger_revision();
+    return ask(client, "200", "GET /readyz") == 200 &&
+           ask(client, "200 404 410", "GET /kv/secret?at=%lu", revision) > 0;
+}
+
+bool operator_finds_intact(struct node *node)
+{
+    struct client *client = operator_at(node);
+    int result = ask(client, "200", "POST /scrub");
+    while (result == 200 && !strcmp(json_get_text(client->json, "state"), "running")) {
+        pause_us(RETRY_US / 4);
+        result = ask(client, "200", "GET /scrub");
+    }
+    return result == 200 && !strcmp(json_get_text(client->json, "state"), "clean");
+}
+
+void operator_await_repairs(unsigned damaged_max)
+{
+    uint64_t until_us = now_us + RECOVERY_US;
+    for (; excused_nodes(WAS_UNREADABLE) || excused_nodes(WAS_DAMAGED) > damaged_max;
+         pause_us(RETRY_US))
+        REQUIRE(now_us < until_us, "%u nodes do not recover from damage or read errors",
+                excused_nodes(MAY_REPAIR));
+}
+
 bool operator_finds_all_ready(void)
 {
     struct client *client = operator_at(nodes);
@@ -98,7 +126,7 @@ void operator_check_final_state(uint64_t until_us)
     for (; !have_same_index(client); pause_us(RETRY_US))
         REQUIRE(now_us < until_us, "the nodes do not reach the same index");
     for (client->pinned = nodes; client->pinned < nodes + plan.nodes; client->pinned++)
-        for (; !keys_list(client, true, 0); pause_us(RETRY_US)) /* it may find damage only now */
+        for (; !keys_list(client, true, 0); pause_us(RETRY_US))
             REQUIRE(now_us < until_us, "n%u cannot list its keys", client->pinned->number);
     ledger_check_writes();
 }

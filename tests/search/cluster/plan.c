@@ -13,8 +13,13 @@ struct plan plan;
 struct small_limits small_limits;
 static char key_path[64], members_path[64];
 
-void plan_choose(void)
+void plan_choose(uint64_t seed)
 {
+    /* Not by chance, so that any 30 seeds in a row have enough of each. */
+    plan.kind = seed % 10 == 0 ? DRILLS : seed % 10 == 5 ? DISK_DRILLS : RANDOM_FAULTS;
+    plan.needs_all_seeds = one_in(2);
+    plan.quota_bytes =
+        plan.kind == RANDOM_FAULTS && seed % 3 == 0 ? random_scale(64, 128) << 10 : 0;
     plan.nodes = one_in(3) ? 4 + (unsigned)random_below(2) : 3;
     plan.has_key = !one_in(3);
     plan.has_tokens = plan.has_key && !one_in(4); /* without the key, no node could join */
@@ -25,17 +30,26 @@ void plan_choose(void)
     plan.history_age_us = one_in(4) ? random_scale(2, 8) * SECOND : 0;
     plan.delay_us = random_scale(100, plan.election_us / 20);
     plan.sync_us = random_scale(200, 20 * MS);
-    plan.value_bytes = random_scale(8, 12000);
+    /* Only clients/bulk.c reaches the quota. */
+    plan.value_bytes = random_scale(8, plan.quota_bytes ? 1000 : 12000);
     plan.request_pause_us = random_scale(40 * MS, 600 * MS);
     plan.fault_pause_us = random_scale(700 * MS, 6 * SECOND);
     small_limits.batch_records = (unsigned)random_scale(4, LIMIT_BATCH_RECORDS_MAX);
     small_limits.log_kept_entries = (unsigned)random_scale(8, LIMIT_LOG_KEPT_ENTRIES);
+    if (plan.kind == DISK_DRILLS)
+        small_limits.log_kept_entries = 8;
     /* Either limit may be the smaller one, so that many absent members still need a snapshot. */
     small_limits.log_kept_bytes = small_limits.log_kept_entries * 512;
     small_limits.log_memory_bytes = (unsigned)random_scale(1024, 1 << 20);
     small_limits.snapshot_chunk_bytes = (unsigned)random_scale(4096, 256 << 10);
     small_limits.recent_changes = 8u << random_below(10);
     small_limits.watch_cache_chunks = (unsigned)random_scale(2, 256);
+    small_limits.scan_chunk_records = (unsigned)random_scale(2, 64);
+    small_limits.memtable_from_bytes =
+        one_in(3) ? UINT32_MAX : (unsigned)random_scale(1024, 256 << 10);
+    small_limits.spare_pages = (unsigned)random_scale(2, 64);
+    /* With few, most checkpoints truncate the file, and entries wait for those. */
+    small_limits.grow_pages = seed % 5 == 1 ? (unsigned)random_scale(8, 32) : 256;
     trace("plan",
           "%u nodes; link %lu us, sync %lu us; values of %lu bytes; batches of %u, log of %u",
           plan.nodes, plan.delay_us, plan.sync_us, plan.value_bytes, small_limits.batch_records,
@@ -71,7 +85,10 @@ void plan_write_config(unsigned node)
     set(file, "http_addr: 127.0.0.1:800%u", node);
     set(file, "etcd_addr: 127.0.0.1:900%u", node);
     set(file, "seeds: [http://127.0.0.1:8000, http://127.0.0.1:8001, http://127.0.0.1:8002]");
-    set(file, "bootstrap_quorum: all");
+    if (plan.needs_all_seeds)
+        set(file, "bootstrap_quorum: all");
+    if (plan.quota_bytes)
+        set(file, "quota: %lu", plan.quota_bytes);
     set(file, "http_processes: 1");
     set(file, "etcd_processes: 1");
     set(file, "etcd_progress_interval: 2s");

@@ -7,8 +7,10 @@
 #define SEEDS_COUNT 3u /* the first nodes */
 
 extern struct plan {
+    enum { RANDOM_FAULTS, DRILLS, DISK_DRILLS } kind;
     unsigned nodes;
-    bool has_key, has_tokens, has_members_file, redirects;
+    bool has_key, has_tokens, has_members_file, redirects, needs_all_seeds;
+    uint64_t quota_bytes; /* 0: none */
     uint64_t election_us;
     uint64_t history_bytes, history_age_us; /* 0: the default */
     uint64_t delay_us, sync_us;             /* of a sound link and disk */
@@ -16,7 +18,7 @@ extern struct plan {
     uint64_t request_pause_us, fault_pause_us;
 } plan;
 
-void plan_choose(void);
+void plan_choose(uint64_t seed);
 /* Applies the plan to the machines, and writes their configuration into the folder. */
 void plan_configure(const char *folder);
 /* The file of one node. It names the data directory, so write it again for a new one. */

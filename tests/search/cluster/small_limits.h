@@ -7,6 +7,7 @@
 extern struct small_limits {
     unsigned batch_records, log_kept_entries, log_kept_bytes, log_memory_bytes;
     unsigned snapshot_chunk_bytes, recent_changes, watch_cache_chunks;
+    unsigned scan_chunk_records, memtable_from_bytes, spare_pages, grow_pages;
 } small_limits;
 
 #if defined(SMALL_RAFTD)
@@ -25,6 +26,17 @@ extern struct small_limits {
 #elif defined(SMALL_STORAGED)
 #include "storaged/history/recent.h"
 #include "storaged/serve/snapshots.h"
+#include "storaged/store/store.h"
+#include "storaged/tree/compact.h"
+#include "storaged/tree/pager_private.h"
+#undef LIMIT_SCAN_CHUNK_RECORDS_MAX
+#define LIMIT_SCAN_CHUNK_RECORDS_MAX small_limits.scan_chunk_records
+#undef STORE_MEMTABLE_FROM_BYTES
+#define STORE_MEMTABLE_FROM_BYTES small_limits.memtable_from_bytes
+#undef COMPACT_SPARE_PAGES_MIN
+#define COMPACT_SPARE_PAGES_MIN small_limits.spare_pages
+#undef PAGER_GROW_PAGES_MIN
+#define PAGER_GROW_PAGES_MIN small_limits.grow_pages
 #undef HISTORY_CHANGES_MAX
 #define HISTORY_CHANGES_MAX small_limits.recent_changes
 #undef SNAPSHOTS_CHUNK_BYTES

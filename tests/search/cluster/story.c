@@ -2,15 +2,17 @@
 
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/faults.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/operator.h"
 #include "tests/search/cluster/plan.h"
 
+#include <sys/param.h>
+
 #define FAULTS_US (30 * SECOND)
 /* The bounds on liveness. A quorum must serve so long after the other node broke, and the others healed: */
-#define SETTLE_US ((plan.redirects ? 16 : 8) * SECOND + 5 * plan.election_us)
+#define SETTLE_US MAX(8 * SECOND + 5 * plan.election_us, plan.redirects ? NO_HTTPD_US : 0)
+#define NO_HTTPD_US (13 * SECOND) /* such a leader hands over after 11, with any election_timeout */
 #define CALM_US (10 * SECOND)
-/* All nodes must be ready so long after the last fault, also those that join or need a repair: */
-#define RECOVERY_US (30 * SECOND + 10 * plan.election_us)
 
 static void require_all_ready(const char *after)
 {
@@ -21,20 +23,20 @@ static void require_all_ready(const char *after)
 static void found_cluster(void)
 {
     const char *folder = machines_begin();
-    plan_choose();
     plan_configure(folder);
     nodes_start(folder);
     require_all_ready("their start");
     operator_set_up();
+    if (!plan.needs_all_seeds)
+        goal_reach("the default bootstrap_quorum");
 }
 
 static void keep_one_node_broken(void)
 {
     if (faults_have_changed_members())
         require_all_ready("changes of members");
-    struct node *broken = faults_break_one_node();
-    pause_us(SETTLE_US);
-    clients_begin_calm(broken);
+    operator_await_repairs(1);
+    clients_begin_calm(faults_break_one_node(SETTLE_US));
     pause_us(CALM_US);
     clients_stop();
     faults_end();
@@ -44,6 +46,7 @@ static void keep_all_nodes_slow(void)
 {
     pause_us(3 * plan.election_us); /* an election may be under way */
     require_all_ready("the faults");
+    bulk_await_end();
     slowness_run();
     require_all_ready("their slowness");
 }
@@ -74,27 +77,35 @@ static void *tell_story(void *context)
     found_cluster();
     clients_start();
     pause_us(SECOND);
-    if (one_in(8))
+    if (plan.kind == DRILLS) {
         drills_run();
-    else
+    } else if (plan.kind == DISK_DRILLS) {
+        disk_drills_run();
+    } else {
+        if (plan.quota_bytes || one_in(3))
+            bulk_start(now_us + FAULTS_US);
         faults_inject(now_us + FAULTS_US);
+    }
     /* Damage may be found at any time, and its node counts as the broken one. */
-    if (!(all_excuses & WAS_DAMAGED) && one_in(3))
+    if (!excused_nodes(MAY_REPAIR) && one_in(3))
         keep_all_nodes_slow();
     keep_one_node_broken();
     require_all_ready("the last fault");
+    operator_await_repairs(0);
+    bulk_await_end();
     operator_check_final_state(now_us + RECOVERY_US);
-    if (one_in(5))
+    if (plan.needs_all_seeds && one_in(2))
         end_in_disaster();
     else
         end_in_order();
-    *outcome = (struct outcome){digest, now_us, faults_count, requests_count};
+    *outcome = (struct outcome){digest, now_us, faults_count, requests_count, goals_reached};
     machines_exit(0);
 }
 
 void story_run(uint64_t seed, struct outcome *ret_outcome)
 {
     random_begin(seed);
+    plan_choose(seed);
     task_start(NULL, tell_story, ret_outcome);
     scheduler_run();
 }

@@ -4,7 +4,7 @@
 #include <stdint.h>
 
 struct outcome {
-    uint64_t digest, simulated_us, faults, requests;
+    uint64_t digest, simulated_us, faults, requests, goals;
 };
 
 /* Exits with 0 after it has filled in the outcome, or with 1 after a violation. */

@@ -1,11 +1,17 @@
-/* Is linked into storaged, and shows the ledger each change that it applies. */
+/* Is linked into storaged, and shows the ledger each change that it applies. It also notes the goals that no log shows. */
 #include "storaged/history/recent.h"
+#include "storaged/serve/scan/scan.h"
+#include "storaged/tree/compact.h"
+#include "storaged/tree/memtable.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 
-void __real_history_add(struct history *history, const struct change *change, struct bytes value);
-void __wrap_history_add(struct history *history, const struct change *change, struct bytes value);
+#define WRAP(type, name, ...)                                                                      \
+    type __real_##name(__VA_ARGS__);                                                               \
+    type __wrap_##name(__VA_ARGS__);                                                               \
+    type __wrap_##name(__VA_ARGS__)
 
-void __wrap_history_add(struct history *history, const struct change *change, struct bytes value)
+WRAP(void, history_add, struct history *history, const struct change *change, struct bytes value)
 {
     static uint64_t revision;
     static unsigned ordinal;
@@ -13,4 +19,42 @@ void __wrap_history_add(struct history *history, const struct change *change, st
     revision = change->revision;
     ledger_note(revision, ordinal, change->kind, change->key, value);
     __real_history_add(history, change, value);
+}
+
+WRAP(int, memtable_flush, struct memtable *memtable)
+{
+    if (memtable_has_records(memtable))
+        goal_reach("a checkpoint with a memtable");
+    return __real_memtable_flush(memtable);
+}
+
+WRAP(int, memtable_open, struct memtable *memtable, struct tree *keys, struct tree *log,
+     struct error *error)
+{
+    int code = __real_memtable_open(memtable, keys, log, error);
+    if (!code && memtable_has_records(memtable))
+        goal_reach("a start with a memtable");
+    return code;
+}
+
+WRAP(int, compact_step, struct compact *compact, struct tree *trees, unsigned leaves_max)
+{
+    int code = __real_compact_step(compact, trees, leaves_max);
+    if (compact->moved_pages)
+        goal_reach("a compaction that moves pages");
+    return code;
+}
+
+WRAP(int, file_resize, const char *point, int fd, uint64_t bytes)
+{
+    if (!strcmp(point, "tree.shrink"))
+        goal_reach("a store that shrinks");
+    return __real_file_resize(point, fd, bytes);
+}
+
+WRAP(int, scan_walk, struct scan *scan, scan_take_fn *take, struct buffer *chunk)
+{
+    if (scan->keys)
+        goal_reach("a scan of several chunks");
+    return __real_scan_walk(scan, take, chunk);
 }

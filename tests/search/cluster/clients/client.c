@@ -1,6 +1,7 @@
 #include "tests/search/cluster/clients/client.h"
 
 #include "common/text.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
 
@@ -97,6 +98,15 @@ uint64_t calm_since_us(void)
 
 /* ---- requests ---- */
 
+/* etcd has the same error for a full disk. A deposed leader may judge by an old state. */
+static bool is_over_quota(const struct client *client)
+{
+    int status = client->http.status;
+    return (status == 507 || (status == 429 && strstr(body_of(client), "space exceeded"))) &&
+           ledger_was_at_quota(must_serve(client->node, client->sent_us) ? client->sent_revision
+                                                                         : 0);
+}
+
 static int result_of(const struct client *client, const char *expected, bool is_etcd, bool is_whole)
 {
     int status = client->http.status;
@@ -107,8 +117,11 @@ static int result_of(const struct client *client, const char *expected, bool is_
     /* etcd's gateway has the same status for damage as for an expired session. */
     if (strstr(expected, text) && !(status == 500 && strstr(body_of(client), "corrupt cluster")))
         return status;
-    REQUIRE(status == 307 || status == 429 || status == 503 || status == 504 ||
-                (status == 500 && all_excuses & WAS_DAMAGED),
+    if (status == 507)
+        goal_reach("a write over the quota");
+    REQUIRE(status == 307 || is_over_quota(client) || status == 429 || status == 503 ||
+                status == 504 ||
+                (status == 500 && is_excused_since(STORE_FAILED, client->sent_revision)),
             "%s expects %s, but n%u responds with %d %s", client->name, expected,
             client->http.machine->number, status, body_of(client));
     return status == 504 || status == 500 || (is_etcd && status == 503) ? UNKNOWN : NOT_DONE;
@@ -161,7 +174,7 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     int result = result_of(client, expected, is_etcd, stays_open || http->is_complete);
     /* A leader whose disk is barely too slow may hand over at any time. */
     bool met_handover = leader != latest_leader && leader->machine->disk.sync_us > plan.sync_us;
-    REQUIRE(result > 0 || client->is_admin || met_handover ||
+    REQUIRE(result > 0 || client->is_admin || met_handover || is_over_quota(client) ||
                 !must_serve(client->node, client->sent_us) || (!is_patient && now_us >= until_us),
             "n%u does not serve %s with a healthy quorum: %.*s: %d %s", client->node->number,
             client->name, line, text, http->status, body_of(client));

@@ -63,13 +63,28 @@ uint64_t etcd_revision_of(const cJSON *response);
 const char *base64(const char *text);
 const char *text_of_base64(const cJSON *object, const char *name);
 
+/* bulk.c */
+void bulk_start(uint64_t until_us);
+/* Returns when it has deleted its keys, if it was started. */
+void bulk_await_end(void);
+
 /* keys.c */
+/* All keys that the prefix may have, in their order. It is a letter and a slash. */
+struct key_range {
+    const char *prefix;
+    const char *const *keys;
+    unsigned count;
+};
+/* Returns whether it has succeeded. */
+bool range_erase(struct client *client, const struct key_range *range);
+void range_read_with_etcd(struct client *client, const struct key_range *range);
 void keys_round(struct client *client);
 bool keys_list(struct client *client, bool is_stale, uint64_t at_revision /* 0: now */);
 /* Whether the history may lack the state at this revision, and the changes that follow it. */
 bool may_be_gone(uint64_t revision, bool is_etcd);
 
 /* leases.c */
+#define LEASE_LATE_US_MAX (SECOND + 2 * plan.election_us) /* with a healthy quorum */
 struct lease {
     uint64_t id, ttl_us;
     uint64_t until_us; /* it does not expire before */

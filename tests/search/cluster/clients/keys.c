@@ -1,5 +1,6 @@
 /* Writes, transactions and reads of a few keys, which all clients of this kind share. */
 #include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
 
@@ -10,6 +11,7 @@
 #define ATTEMPTS_MAX 6u
 
 static const char *const keys[] = {"r/0", "r/1", "r/2", "r/3", "r/4", "r/5"};
+static const struct key_range all_keys = {"r/", keys, COUNT(keys)};
 static uint64_t compacted_revision; /* the newest that a client has asked for */
 
 static const char *random_key(void)
@@ -122,6 +124,45 @@ static void erase(struct client *client)
         ledger_allow_deletion(key, -1);
 }
 
+static int ask_etcd_for_range(struct client *client, const char *method,
+                              const struct key_range *range)
+{
+    return ask(client, "200", "POST /v3/kv/%s\n\n{\"key\":\"%s\",\"range_end\":\"%s\"}", method,
+               base64(range->prefix), base64((char[]){*range->prefix, '/' + 1, 0}));
+}
+
+/* All keys are absent at one revision, and the response counts those that were not. */
+bool range_erase(struct client *client, const struct key_range *range)
+{
+    bool is_etcd = one_in(2);
+    for (unsigned i = 0; i < range->count; i++)
+        ledger_allow_deletion(range->keys[i], 1);
+    int result = is_etcd ? ask_etcd_for_range(client, "deleterange", range)
+                         : ask(client, "200", "DELETE /kv?prefix=%s", range->prefix);
+    uint64_t revision =
+        is_etcd ? etcd_revision_of(client->json) : number_of(client->json, "revision");
+    uint64_t deleted = 0;
+    for (unsigned i = 0; i < range->count && result != UNKNOWN; i++) {
+        if (result == 200)
+            ledger_check_read(range->keys[i], NULL, 0, revision, revision);
+        if (result == 200 && ledger_at(range->keys[i], revision)->revision == revision)
+            deleted++;
+        else
+            ledger_allow_deletion(range->keys[i], -1);
+    }
+    REQUIRE(result != 200 ||
+                (revision > client->sent_revision && deleted == number_of(client->json, "deleted")),
+            "a range delete of %lu keys responds with %s", deleted, body_of(client));
+    if (deleted > 1)
+        goal_reach("a range delete of several keys");
+    return result == 200;
+}
+
+static void erase_all(struct client *client)
+{
+    (void)range_erase(client, &all_keys);
+}
+
 /* ---- reads ---- */
 
 /* The oldest revision that the response may show. */
@@ -163,12 +204,12 @@ static void get(struct client *client)
         if (is_stale && client->http.status == 200)
             check_revision(client, header_revision(client, "X-Conure-Applied-Index: "), true);
     } else if (one_in(4)) { /* etcd's clients take a revision from the header of any response */
-        /* The list's header may be older, if storaged does not respond. */
+        /* The list's header promises only that the next read shows its revision. */
         bool is_status = one_in(2);
         if (ask(client, "200", "POST /v3/%s\n\n{}",
                 is_status ? "maintenance/status" : "cluster/member/list") != 200)
             return;
-        if (is_status || must_serve(client->node, client->sent_us))
+        if (is_status)
             check_revision(client, etcd_revision_of(client->json), true);
         client_note_revision(client, etcd_revision_of(client->json));
     } else if (ask(client, "200", "POST /v3/kv/range\n\n{\"key\":\"%s\",\"serializable\":%s}",
@@ -208,6 +249,22 @@ bool keys_list(struct client *client, bool is_stale, uint64_t at_revision)
     return true;
 }
 
+void range_read_with_etcd(struct client *client, const struct key_range *range)
+{
+    if (ask_etcd_for_range(client, "range", range) != 200)
+        return;
+    uint64_t revision = etcd_revision_of(client->json);
+    const cJSON *next = cJSON_GetArrayItem(json_get(client->json, "kvs"), 0);
+    check_revision(client, revision, false);
+    for (unsigned i = 0; i < range->count; i++) {
+        bool is_listed = next && !strcmp(text_of_base64(next, "key"), range->keys[i]);
+        ledger_check_read(range->keys[i], is_listed ? text_of_base64(next, "value") : NULL,
+                          number_of(next, "mod_revision"), revision, revision);
+        next = is_listed ? next->next : next;
+    }
+    REQUIRE(!next, "a range has further keys");
+}
+
 static uint64_t earlier_revision(void)
 {
     return ledger_revision() - random_scale(1, ledger_revision()) + 1;
@@ -215,7 +272,11 @@ static uint64_t earlier_revision(void)
 
 static void list(struct client *client)
 {
-    (void)keys_list(client, one_in(2), one_in(3) ? earlier_revision() : 0);
+    bool is_stale = one_in(2);
+    if (one_in(4))
+        range_read_with_etcd(client, &all_keys);
+    else
+        (void)keys_list(client, is_stale, one_in(3) ? earlier_revision() : 0);
 }
 
 /* ---- the history ---- */
@@ -225,10 +286,11 @@ static void list(struct client *client)
 bool may_be_gone(uint64_t revision, bool is_etcd)
 {
     const struct version *next = ledger_get(ledger_after(revision));
-    return plan.history_bytes || all_excuses & (WAS_FULL | WAS_DAMAGED) ||
+    return (plan.history_bytes && ledger_history_bytes(revision) > plan.history_bytes) ||
+           is_excused_since(WAS_FULL | HAD_BAD_STORE, revision) ||
            (is_etcd && revision < compacted_revision) ||
            (plan.history_age_us && next &&
-            (all_excuses & HAD_WRONG_CLOCK ||
+            (is_excused_since(HAD_WRONG_CLOCK, revision) ||
              now_us > next->proposed_us + plan.history_age_us / 2));
 }
 
@@ -275,7 +337,7 @@ void keys_round(struct client *client)
     static const struct {
         void (*run)(struct client *client);
         unsigned percent;
-    } requests[] = {{put, 28}, {transact, 15},    {erase, 6},   {get, 30},
+    } requests[] = {{put, 28}, {transact, 15},    {erase, 5},   {erase_all, 1}, {get, 30},
                     {list, 9}, {get_earlier, 10}, {compact, 1}, {back_up, 1}};
     uint64_t percent = random_below(100);
     unsigned i = 0;

@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define LATE_US_MAX (SECOND + 2 * plan.election_us)
 #define ARRIVAL_US MS             /* for a client to connect, and to send a request */
 #define GAIN_US_MAX (10 * SECOND) /* from new leaders */
 #define KEY_BYTES 16u
@@ -149,7 +148,7 @@ static int renew_at_last_moment(struct client *client, struct lease *lease)
 /* Leases hardly age under a leader whose disk is slow. */
 static void await_expiry(const struct lease *lease, const char *key)
 {
-    uint64_t since_us = now_us, until_us = now_us + lease->ttl_us + LATE_US_MAX;
+    uint64_t since_us = now_us, until_us = now_us + lease->ttl_us + LEASE_LATE_US_MAX;
     const struct disk *disk = &latest_leader->machine->disk;
     while (!has_expired(lease, key) && now_us < until_us)
         pause_us(100 * MS);
@@ -241,6 +240,7 @@ void long_lease_round(struct client *client)
     bool renews = one_in(2);
     if (client->sent_us) /* a later grant could arrive after its revocation */
         return;
+    uint64_t shown_revision = 0; /* when its time was last asked for */
     bool exists = grant(client, &lease, 300, "200");
     for (uint64_t least_us = lease.ttl_us; now_us < calm_since_us(); pause_us(SECOND)) {
         if (exists && renews && one_in(8))
@@ -249,8 +249,10 @@ void long_lease_round(struct client *client)
             continue;
         uint64_t left_us = (uint64_t)(json_get_number(client->json, "remaining_s", 0) * SECOND);
         check_end(&lease, now_us + left_us + 2 * MS); /* it is rounded */
-        REQUIRE(left_us <= least_us + GAIN_US_MAX || renews || all_excuses & WAS_FULL,
-                "the lease %lu gains %lu us", lease.id, left_us - least_us);
+        least_us = is_excused_since(WAS_FULL, shown_revision) ? left_us : least_us;
+        shown_revision = client->sent_revision;
+        REQUIRE(left_us <= least_us + GAIN_US_MAX || renews, "the lease %lu gains %lu us", lease.id,
+                left_us - least_us);
         least_us = MIN(least_us, left_us);
     }
     lease.until_us = 0;

@@ -67,13 +67,19 @@ static bool await_cleanup(const struct client *client)
            !client->http.stream->peer->unread_bytes;
 }
 
-/* A waiter that has left is noticed when its turn comes, and then owns the lock for a moment. */
+/* A waiter that has left is noticed when its turn comes, and then owns the lock for a moment. Its lease then has no time
+ * left, but may expire as late as any other. */
 static bool is_lasting_owner(struct client *client, const char *label)
 {
-    for (unsigned i = 0; i < 2; i++, pause_us(CLEANUP_US))
-        if (ask(client, "200 404", "GET /locks/lock") != 200 ||
-            strcmp(json_get_text(json_get(client->json, "owner"), "client"), label) != 0)
+    uint64_t late_us = now_us + CLEANUP_US + LEASE_LATE_US_MAX;
+    for (unsigned seen = 0; seen < 2; pause_us(CLEANUP_US)) {
+        if (ask(client, "200 404", "GET /locks/lock") != 200)
             return false;
+        const cJSON *owner = json_get(client->json, "owner");
+        if (strcmp(json_get_text(owner, "client"), label) != 0)
+            return false;
+        seen += json_get_number(owner, "remaining_s", 0) > 0 || now_us > late_us;
+    }
     return true;
 }
 

@@ -30,7 +30,7 @@ bool observe_status(struct client *client)
     REQUIRE(agrees(&leaders[term], json_get_text(status, "leader_id")),
             "n%u knows a second leader in term %lu", node, term);
     /* With tokens, the hash has a key, for which storaged reads them from its pages. */
-    bool may_lack_key = plan.has_tokens && client->node->excuses & WAS_DAMAGED;
+    bool may_lack_key = plan.has_tokens && client->node->excuses & HAD_BAD_STORE;
     REQUIRE(may_lack_key || agrees(&hashes[index], json_get_text(status, "state_hash")),
             "n%u has another state hash at %lu", node, index);
     return true;

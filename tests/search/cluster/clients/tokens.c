@@ -1,6 +1,7 @@
 /* Each node grants exactly the rights of a token, from its creation to its deletion, or is unavailable
  * (invariant 26). */
 #include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 
 #include <stdio.h>
@@ -61,6 +62,25 @@ static void use_token(struct client *client)
     }
 }
 
+/* Its token is deleted, so it shows no later write, and ends. */
+static void check_watch_ends(struct client *client, struct client *watch)
+{
+    const char *value = write_new(1)->value;
+    client->token = token_for_all;
+    (void)ask(client, "200", "PUT /kv/t/key\n\n%s", value);
+    uint64_t until_us = now_us + 2 * SECOND;
+    while (http_continue(&watch->http, until_us))
+        continue;
+    char quoted[32];
+    snprintf(quoted, sizeof(quoted), "\"%.16s", value);
+    REQUIRE(!strstr(body_of(watch), quoted), "a watch shows %.12s after its token was deleted",
+            value);
+    if (!must_serve(watch->node, watch->sent_us))
+        return;
+    REQUIRE(now_us < until_us, "a watch at n%u outlives its token", watch->node->number);
+    goal_reach("a watch that ends with its token");
+}
+
 void tokens_round(struct client *client)
 {
     unsigned id = requests_count;
@@ -71,6 +91,9 @@ void tokens_round(struct client *client)
     char *token = memory_copy_string(json_get_text(client->json, "token"));
     for (client->token = token; !one_in(5); client_pause())
         use_token(client);
+    struct client *watch = client_new("token");
+    watch->token = token;
+    bool is_watching = one_in(2) && ask_stream(watch, "200", "GET /watch?prefix=t/") == 200;
     client->token = token_for_all;
     if (ask(client, "200", "DELETE /tokens/t%u", id) == 200) {
         client->token = token;
@@ -78,7 +101,11 @@ void tokens_round(struct client *client)
             be_denied_a_write(client, "t/key");
         else
             (void)ask(client, DENIED, "GET /kv/t/key");
+        if (is_watching)
+            check_watch_ends(client, watch);
     }
+    if (is_watching)
+        http_close(&watch->http);
     free(token);
     pause_us(random_below(SECOND)); /* too many invalid tokens would block the address */
 }

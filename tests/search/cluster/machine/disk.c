@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +48,7 @@ struct renaming {
 static struct {
     struct file *file; /* NULL for a directory */
     const struct process *owner;
+    char path[PATH_BYTES]; /* when it was opened */
 } opened[FDS_MAX];
 static uint64_t renamings_count;
 
@@ -60,6 +62,22 @@ static struct stat status_of(int fd)
     struct stat status;
     REQUIRE(!fstat(fd, &status), "%s uses a closed file", running_process()->name);
     return status;
+}
+
+static void spring_traps(const char *verb, const char *path)
+{
+    bool must_pause = false;
+    for (struct trap *trap = LIST_FIRST(&own_disk()->traps); trap; trap = LIST_NEXT(trap, link)) {
+        char step[2 * PATH_BYTES];
+        snprintf(step, sizeof(step), "%s %s", verb, path);
+        if (fnmatch(trap->pattern, step, 0))
+            continue;
+        trace(running_process()->name, "is at: %s", step);
+        must_pause = trap->is_sprung = true;
+        wake(trap);
+    }
+    if (must_pause)
+        pause_us(100);
 }
 
 /* ---- names ---- */
@@ -101,7 +119,9 @@ static int disk_rename(const char *from, const char *to)
     if (access(from, F_OK))
         return -errno;
     note_renaming(to, from);
-    return rename(from, to) ? -errno : 0;
+    int code = rename(from, to) ? -errno : 0;
+    spring_traps("rename", to);
+    return code;
 }
 
 static int disk_unlink(const char *path)
@@ -109,7 +129,9 @@ static int disk_unlink(const char *path)
     if (access(path, F_OK))
         return -errno;
     note_renaming(path, NULL);
-    return unlink(path) ? -errno : 0;
+    int code = unlink(path) ? -errno : 0;
+    spring_traps("unlink", path);
+    return code;
 }
 
 /* ---- contents ---- */
@@ -157,6 +179,8 @@ static int disk_allocate(int fd, uint64_t offset, uint64_t bytes)
 
 static long disk_read_at(int fd, void *bytes, size_t length, uint64_t offset)
 {
+    if (own_disk()->read_faults)
+        return -EIO;
     ssize_t count = pread(fd, bytes, length, (off_t)offset);
     return count < 0 ? -errno : count;
 }
@@ -179,7 +203,9 @@ static int disk_sync(int fd)
     struct disk *disk = own_disk();
     struct file *file = opened[fd].file;
     uint64_t last = file ? file->changes : renamings_count;
-    pause_us(disk->sync_us - random_below(disk->sync_us / 2));
+    spring_traps("sync", opened[fd].path);
+    pause_us(disk->sync_us - random_below(disk->sync_us / 2) +
+             (running_process()->daemon == STORAGED ? disk->store_delay_us : 0));
     while (disk->is_hung)
         wait_on(disk, NEVER);
     if (disk->is_dead)
@@ -220,6 +246,7 @@ static int disk_open(const char *path, int flags, unsigned mode)
         LIST_INSERT_HEAD(&disk->files, file, link);
     }
     opened[fd].file = file;
+    snprintf(opened[fd].path, PATH_BYTES, "%s", path);
     opened[fd].owner = running_process();
     if (flags & O_TRUNC)
         (void)disk_resize(fd, 0); /* on a dead disk, the writes fail, too */

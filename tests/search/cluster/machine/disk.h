@@ -10,13 +10,24 @@
 
 #define DISK_BYTES (UINT64_C(8) << 30)
 
+/* Waits for a step of a disk: "sync PATH" when that begins, "rename NEW_PATH" or "unlink PATH" when it is
+ * done. The step then wakes the channel of the trap, and pauses until that task has run. */
+struct trap {
+    const char *pattern; /* for fnmatch */
+    bool is_sprung;
+    LIST_ENTRY(trap) link;
+};
+
 struct disk {
     char folder[48];
     int folder_fd;
     uint64_t free_bytes;
-    uint64_t sync_us; /* a sync takes from half of this to all of it */
-    bool is_dead;     /* writes and syncs fail with EIO */
-    bool is_hung;     /* syncs wait; wake the channel of the disk when that ends */
+    uint64_t sync_us;        /* a sync takes from half of this to all of it */
+    uint64_t store_delay_us; /* a sync of storaged takes so much longer */
+    bool is_dead;            /* writes and syncs fail with EIO */
+    bool is_hung;            /* syncs wait; wake the channel of the disk when that ends */
+    unsigned read_faults;    /* while there are any, reads fail with EIO */
+    LIST_HEAD(, trap) traps;
     LIST_HEAD(, file) files;
     LIST_HEAD(, renaming) renamings; /* those that are not synced, the newest first */
 };

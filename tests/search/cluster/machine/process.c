@@ -18,6 +18,8 @@
 struct mapping {
     void *address;
     size_t bytes;
+    int fd; /* of a file that is only read; otherwise -1 */
+    off_t at;
     LIST_ENTRY(mapping) link;
 };
 
@@ -87,7 +89,7 @@ void machine_lose_power(struct machine *machine)
     network_forget(machine, NULL);
     machine_enter(machine);
     disk_lose_power(&machine->disk);
-    if (one_in(2))
+    if (one_in(2) && !machine->keeps_applied)
         (void)unlink(DATADIR_RUN_PATH "/applied"); /* it is mapped, and never synced */
 }
 
@@ -98,12 +100,50 @@ void machine_enter(const struct machine *machine)
         REQUIRE(!fchdir(entered_fd = machine->disk.folder_fd), "cannot enter a data directory");
 }
 
+/* Pages beyond the end of a file raise SIGBUS. */
+static void map_again(const struct mapping *mapping, bool is_lost)
+{
+    if (mapping->fd >= 0 && mapping->bytes)
+        REQUIRE(mmap(mapping->address, mapping->bytes, PROT_READ,
+                     MAP_SHARED | MAP_FIXED | MAP_NORESERVE, mapping->fd,
+                     is_lost ? (off_t)DISK_BYTES : mapping->at) != MAP_FAILED,
+                "cannot replace a mapping");
+}
+
+void machine_lose_maps(struct machine *machine, bool are_lost)
+{
+    machine->are_maps_lost = are_lost;
+    for (struct mapping *each = LIST_FIRST(&machine->processes[STORAGED].mappings); each;
+         each = LIST_NEXT(each, link))
+        map_again(each, are_lost);
+}
+
 /* ---- processes ---- */
+
+REPLACE(int, sigaction, int number, const struct sigaction *action, struct sigaction *ret_old)
+{
+    if (number == SIGBUS && ret_old)
+        *ret_old = running_process()->on_bus_error;
+    if (number == SIGBUS && action)
+        running_process()->on_bus_error = *action;
+    return 0;
+}
+
+void process_on_bus_error(int number, siginfo_t *info, void *context)
+{
+    struct process *process = running_process();
+    REQUIRE(process && process->machine->are_maps_lost && process->on_bus_error.sa_sigaction,
+            "%s: Bus error", process ? process->name : "the simulator");
+    process->on_bus_error.sa_sigaction(number, info, context);
+}
 
 REPLACE(void *, mmap64, void *address, size_t bytes, int protection, int flags, int fd, off_t at)
 {
     struct mapping *mapping = memory_new(sizeof(*mapping));
-    *mapping = (struct mapping){mmap(address, bytes, protection, flags, fd, at), bytes};
+    *mapping = (struct mapping){mmap(address, bytes, protection, flags, fd, at), bytes,
+                                protection == PROT_READ ? fd : -1, at};
+    if (running_process()->machine->are_maps_lost)
+        map_again(mapping, true);
     LIST_INSERT_HEAD(&running_process()->mappings, mapping, link);
     return mapping->address;
 }
@@ -169,6 +209,7 @@ void process_start(struct process *process)
     process->is_running = true;
     process->started_wall_us = now_us + (uint64_t)process->machine->clock_error_us;
     process->is_terminated = false;
+    process->on_bus_error = (struct sigaction){0};
     task_start(process, run_main, process);
 }
 

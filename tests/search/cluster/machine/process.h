@@ -5,6 +5,8 @@
 #include "tests/search/cluster/machine/disk.h"
 #include "tests/search/cluster/machine/scheduler.h"
 
+#include <signal.h>
+
 /* Defines what a daemon calls instead of the function `name`. */
 #define REPLACE(type, name, ...)                                                                   \
     type __wrap_##name(__VA_ARGS__);                                                               \
@@ -26,12 +28,15 @@ struct process {
     uint64_t started_wall_us;
     uint64_t heard_us;         /* its last message to the watchdog */
     struct listener *listener; /* for clients; the launcher owns it */
+    struct sigaction on_bus_error;
     LIST_HEAD(, mapping) mappings;
 };
 
 struct machine {
     unsigned number;
     bool has_power;
+    bool keeps_applied; /* run/applied survives a power loss */
+    bool are_maps_lost;
     uint64_t boot_us;
     int64_t clock_error_us; /* of the wall clock */
     uint64_t cpu_us;        /* after each wait, a thread gets the CPU up to so much later */
@@ -54,6 +59,8 @@ _Noreturn void machines_exit(int code);
 void machine_boot(struct machine *machine);
 /* Its connections fall silent, and its disk loses some of what was not synced. */
 void machine_lose_power(struct machine *machine);
+/* While they are lost, reading a mapped file raises SIGBUS, as after a read error. */
+void machine_lose_maps(struct machine *machine, bool are_lost);
 /* Makes its data directory the working directory. */
 void machine_enter(const struct machine *machine);
 
@@ -62,3 +69,5 @@ void process_start(struct process *process);
 void process_kill(struct process *process);
 void process_terminate(struct process *process);
 void process_freeze(struct process *process, bool is_frozen);
+/* Passes SIGBUS to the handler of the running process. */
+void process_on_bus_error(int number, siginfo_t *info, void *context);

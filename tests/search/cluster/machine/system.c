@@ -123,7 +123,6 @@ CONSTANT(int, getpid, PROCESS_ID)
 CONSTANT(uint64_t, memory_limit_bytes, 1u << 30)
 CONSTANT(int, sandbox_enter, 0)
 CONSTANT(int, setrlimit64, 0)
-CONSTANT(int, sigaction, 0)
 CONSTANT(int, sigprocmask, 0)
 CONSTANT(int, inherit_shared_fd, running_process()->machine->shared_fd)
 

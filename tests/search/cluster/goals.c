@@ -1,0 +1,83 @@
+#include "tests/search/cluster/goals.h"
+
+#include "tests/search/cluster/machine/scheduler.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static struct {
+    const char *name;
+    unsigned runs;
+} goals[] = {
+    /* The beginnings of events: */
+    {"log_tail_removed"},
+    {"log_damaged"},
+    {"snapshot_not_installed"},
+    {"page_damaged"},
+    {"repaired with=snapshot"},
+    {"repaired with=compaction"},
+    /* Faults: */
+    {"a power loss at a sync"},
+    {"a power loss at a rename"},
+    {"an aimed power loss of all nodes"},
+    {"damage in a log's last write"},
+    {"damage in a log's format version"},
+    {"damage on several nodes at once"},
+    {"read errors on all nodes"},
+    {"a lasting cut between two nodes"},
+    {"the end of an excuse"},
+    /* Parts of the daemons: */
+    {"a checkpoint with a memtable"},
+    {"a start with a memtable"},
+    {"a compaction that moves pages"},
+    {"a store that shrinks"},
+    {"the default bootstrap_quorum"},
+    {"a write over the quota"},
+    {"a range delete of several keys"},
+    {"a scan of several chunks"},
+    {"a watch that ends with its token"},
+};
+_Static_assert(COUNT(goals) <= 64, "each has a bit");
+
+uint64_t goals_reached;
+
+static uint64_t bit_of(const char *text)
+{
+    for (unsigned i = 0; i < COUNT(goals); i++)
+        if (!strncmp(text, goals[i].name, strlen(goals[i].name)))
+            return UINT64_C(1) << i;
+    return 0;
+}
+
+void goal_reach(const char *name)
+{
+    REQUIRE(bit_of(name), "there is no goal %s", name);
+    goals_reached |= bit_of(name);
+}
+
+bool goal_is_reached(const char *name)
+{
+    return goals_reached & bit_of(name);
+}
+
+void goals_note_event(const char *event)
+{
+    goals_reached |= bit_of(event);
+}
+
+void goals_add_run(uint64_t reached)
+{
+    for (unsigned i = 0; i < COUNT(goals); i++)
+        goals[i].runs += reached >> i & 1;
+}
+
+bool goals_report(void)
+{
+    bool has_all = true;
+    for (unsigned i = 0; i < COUNT(goals); i++) {
+        printf("%s%u seeds reach: %s\n", goals[i].runs ? "" : "VIOLATION ", goals[i].runs,
+               goals[i].name);
+        has_all = has_all && goals[i].runs;
+    }
+    return has_all;
+}
