@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Builds the daemons with deliberate bugs, one at a time. The simulator must find each.
+"""Builds the daemons with deliberate bugs, one at a time. The simulator must find each,
+except that the bugs of misses.py must fail the test that is named there.
 
 usage: mutants.py SOURCE_ROOT WORK_DIR [--seeds N] [PART_OF_A_NAME...]
 
@@ -9,15 +10,19 @@ Exits with 1 if a bug survives, or if its text no longer exists.
 """
 
 import argparse
+import functools
 import pathlib
 import re
 import subprocess
 import sys
 
+from durability_mutants import DURABILITY_MUTANTS
 from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
+from misses import MISSES
 from reverted_fixes import REVERTED
 
 TARGET = "tests/search/cluster/conure-sim-cluster"
+CI_SEEDS = 60
 COPIED = "common deploy httpd proto raftd repl storaged tests meson.build meson_options.txt README.md LICENSE .github"
 
 
@@ -48,11 +53,12 @@ def apply_patch(file, before, after):
     file.write_text(text)
 
 
-def first_violation(mutated, expected, options):
+def first_violation(expected, seeds, copy):
     """Returns the seed and its violation."""
-    first = 1
-    while first <= options.seeds:
-        output = run(mutated, "--seed", str(first), "--seeds", str(options.seeds - first + 1), check=False).stdout
+    run("ninja", "-C", copy / "build", TARGET)
+    mutated, first = copy / "build" / TARGET, 1
+    while first <= seeds:
+        output = run(mutated, "--seed", str(first), "--seeds", str(seeds - first + 1), check=False).stdout
         found = re.search(r"(.*)\nrepeat: .* --seed (\d+)", output)
         if not found:
             break
@@ -61,16 +67,31 @@ def first_violation(mutated, expected, options):
             return found[2], violation
         print(f"        another violation at seed {found[2]}: {violation[:160]}", flush=True)
         first = int(found[2]) + 1
-    raise RuntimeError(f"survives {options.seeds} seeds")
+    raise RuntimeError(f"survives {seeds} seeds")
 
 
-def is_found(name, expected, patches, copy, options):
+def failure_of_test(program, case, copy):
+    """Only a failed assertion counts, not a timeout or a case that does not exist."""
+    build = copy / "build"
+    if program.endswith(".py"):
+        run("ninja", "-C", build, "programs")
+        command = [f"PYTHONPATH={copy / 'tests'}", copy / program, build, case]
+    else:
+        run("ninja", "-C", build, program)
+        command = [f"CK_RUN_CASE={case}", build / program]
+    output = run("env", *command, check=False).stdout
+    found = re.search(rf"(:F:.*|^FAIL: )({case.split('.')[-1]}\b.*)", output, re.MULTILINE)
+    if not found:
+        raise RuntimeError(f"survives {case}:\n{output[-500:]}")
+    return "test", found[2]
+
+
+def is_found(name, find, patches, copy, options):
     try:
         copy_sources(options.root, copy)
         for file, before, after in patches:
             apply_patch(copy / file, before, after)
-        run("ninja", "-C", copy / "build", TARGET)
-        seed, violation = first_violation(copy / "build" / TARGET, expected, options)
+        seed, violation = find(copy)
     except RuntimeError as error:
         print(f"FAILED  {name}: {error}", flush=True)
         return False
@@ -85,8 +106,14 @@ def main():
     parser.add_argument("names", nargs="*", default=[""])
     parser.add_argument("--seeds", type=int, default=1000)
     options = parser.parse_intermixed_args()
-    mutants = [(name, expected, patches) for name, _, expected, patches in REVERTED]
-    mutants += [(name, LEASE_VIOLATION, patches) for name, patches in LEASE_MUTANTS]
+
+    def search(expected, seeds=options.seeds):
+        return functools.partial(first_violation, expected, seeds)
+
+    mutants = [(name, search(expected), patches) for name, _, expected, patches in REVERTED]
+    mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
+    mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
+    mutants += [(name, functools.partial(failure_of_test, *test), patches) for name, _, *test, patches in MISSES]
     mutants = [mutant for mutant in mutants if any(part in mutant[0] for part in options.names)]
     if not mutants:
         parser.error("no mutant has such a name")
