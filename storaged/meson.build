@@ -37,6 +37,7 @@ storaged_sources = files(
   'offline/tools.c',
   'salvage/commit.c',
   'salvage/entries.c',
+  'salvage/lease_records.c',
   'salvage/ranges.c',
   'salvage/salvage.c',
   'salvage/system_parts.c',

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#define NO_SPACE_TEXT ", for which its disk lacks space. Make room for a second conure.db"
+#define NO_SPACE_TEXT ", for which its disk lacks space. Free enough for a second conure.db"
 
 /* ---- the record of repairs ---- */
 

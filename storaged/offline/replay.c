@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-int replay_make_room(struct store *store, size_t bytes)
+int replay_reserve(struct store *store, size_t bytes)
 {
     int code = store_is_full(store) ? restore_commit(store, &(struct error){""}) : 0;
     pager_trim_verified(store_pager(store), 0);

@@ -17,4 +17,4 @@ int replay_entry(struct store *store, const struct apply_entry *entry, struct er
 
 /* Before a change of this size: bounds the memory with a checkpoint, and reserves the space. Returns 0 or a
  * negative errno. */
-int replay_make_room(struct store *store, size_t bytes);
+int replay_reserve(struct store *store, size_t bytes);

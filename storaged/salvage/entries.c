@@ -4,6 +4,7 @@
 #include "proto/commands/eval.h"
 #include "proto/commands/txn.h"
 #include "storaged/offline/replay.h"
+#include "storaged/salvage/lease_records.h"
 #include "storaged/store/leases.h"
 
 #include <sys/param.h>
@@ -33,8 +34,23 @@ struct inspection {
     struct store *store;
     struct losses *losses;
     bool names_writes; /* as uncertain */
-    bool has_condition, has_lease, reads_losses;
+    bool has_condition, reads_losses;
 };
+
+/* Any command may be refused now although it was applied, so that a lease lives on, for example. */
+static bool lacks_context(const struct losses *losses)
+{
+    return losses->missing_index || losses->parts & (PART_USERS | PART_TOKENS | PART_LOCKS);
+}
+
+static void note_lease(struct inspection *inspection, uint64_t id)
+{
+    const struct losses *losses = inspection->losses;
+    inspection->has_condition |= id != 0;
+    inspection->reads_losses |=
+        id && (lacks_context(losses) ||
+               (losses->parts & PART_LEASES && !lease_records_have(inspection->store, id)));
+}
 
 /* A read counts as a condition, because its size can get the command refused. So does a deleted range. */
 static void note(struct inspection *inspection, struct span span, bool reads, bool writes)
@@ -50,7 +66,7 @@ static void inspect_key(struct inspection *inspection, struct bytes bytes)
     struct command command;
     if (command_decode(bytes.bytes, bytes.length, &command))
         return;
-    inspection->has_lease |= command.lease.id != 0;
+    note_lease(inspection, command.lease.id);
     note(inspection, span_of_key((struct bytes){command.key, command.key_bytes}),
          command.condition != COMMAND_ALWAYS, true);
 }
@@ -67,7 +83,7 @@ static void inspect_txn(struct inspection *inspection, struct bytes bytes)
     while (txn_operation_next(&txn.thens, &each) || txn_operation_next(&txn.elses, &each)) {
         struct span span = {{each.key, each.key_bytes}, {each.value, each.value_bytes}};
         bool is_range = each.kind == TXN_DELETE_RANGE;
-        inspection->has_lease |= each.lease.id != 0;
+        note_lease(inspection, each.lease.id);
         note(inspection, is_range ? span : span_of_key(span.start),
              is_range || each.kind == TXN_GET, each.kind != TXN_GET);
     }
@@ -83,8 +99,8 @@ static void inspect_eval(struct inspection *inspection, struct bytes bytes)
         struct span span = {{item.key, item.key_bytes}, {item.end, item.end_bytes}};
         bool reads = item.kind == EVAL_COMPARE ||
                      item.flags & (EVAL_HAS_END | EVAL_KEEP_VALUE | EVAL_KEEP_LEASE);
-        inspection->has_lease |= item.kind == EVAL_PUT ? item.number || item.flags & EVAL_KEEP_LEASE
-                                                       : item.target == EVAL_LEASE;
+        note_lease(inspection, item.kind == EVAL_PUT ? item.number : 0);
+        inspection->reads_losses |= item.target == EVAL_LEASE && inspection->losses->unleased.count;
         if (item.kind == EVAL_COMPARE || eval_is_write(&item))
             note(inspection, item.flags & EVAL_HAS_END ? span : span_of_key(span.start), reads,
                  eval_is_write(&item));
@@ -98,9 +114,8 @@ static void note_leased_key(void *inspection, struct bytes key)
 
 static void note_ended_lease(struct inspection *inspection, uint64_t id)
 {
-    if (!inspection->names_writes)
-        return;
-    (void)leases_walk_keys(inspection->store, id, UINT32_MAX, note_leased_key, inspection);
+    if (inspection->names_writes)
+        (void)leases_walk_keys(inspection->store, id, UINT32_MAX, note_leased_key, inspection);
     ranges_move(&inspection->losses->uncertain, &inspection->losses->unleased);
 }
 
@@ -128,7 +143,7 @@ static void (*const inspectors[UINT8_MAX + 1])(struct inspection *, struct bytes
 
 /* ---- applying ---- */
 
-/* Without all system records, any command may be refused now, and a repeated one is not recognized. */
+/* Without the stored results, a repeated command is not recognized. */
 static bool admit(struct inspection inspection, const struct apply_entry *entry)
 {
     const struct losses *losses = inspection.losses;
@@ -139,12 +154,10 @@ static bool admit(struct inspection inspection, const struct apply_entry *entry)
     if (!inspectors[operation])
         return true;
     inspectors[operation](&inspection, command);
-    bool lacks_system = losses->parts || losses->missing_index;
-    bool needs_system =
-        inspection.has_lease || (inspection.has_condition && command.bytes != outer.bytes);
-    bool is_skipped = inspection.reads_losses || (lacks_system && needs_system);
+    bool may_be_repeated = losses->parts & PART_RESULTS && command.bytes != outer.bytes;
+    bool is_skipped = inspection.reads_losses || (may_be_repeated && inspection.has_condition);
     inspection.names_writes = true;
-    if (is_skipped || lacks_system)
+    if (is_skipped || may_be_repeated || lacks_context(losses))
         inspectors[operation](&inspection, command);
     return !is_skipped;
 }
@@ -164,7 +177,7 @@ static int apply_list(void *context, uint64_t index, struct message_list list, s
         }
         if (entry.kind == ENTRY_COMMAND && !admit(*blank, &entry))
             entry.data_bytes = 0; /* has no effect */
-        code = replay_make_room(store, 0);
+        code = replay_reserve(store, 0);
         code = code ? error_set_errno(error, code, "cannot write the store")
                     : replay_entry(store, &entry, error);
     }

@@ -176,7 +176,7 @@ static int replay(struct salvage *salvage, struct store *store)
     return code ? error_set_errno(salvage->error, code, "cannot write the store") : 0;
 }
 
-/* Each step opens the store anew, because that derives its flags from the system records. */
+/* Each step opens the store again, because that derives its flags from the system records. */
 static int change_store(struct salvage *salvage, const struct config *config,
                         int (*step)(struct salvage *, struct store *))
 {

@@ -4,7 +4,7 @@
  *   1. It chooses a commit (commit.h): the newest one, or if the log has all entries since, the one before or
  *      the empty store.
  *   2. It copies the readable records. If they have the commit's state hash, nothing is lost.
- *   3. It drops the system records that refer to lost ones (system_parts.h).
+ *   3. It mends or drops the system records that refer to lost ones (system_parts.h).
  *   4. It applies the log (entries.h).
  *
  * The history is kept only if it is intact and nothing else is lost, because it would give wrong results. */

@@ -1,7 +1,7 @@
 #include "storaged/salvage/system_parts.h"
 
 #include "storaged/offline/replay.h"
-#include "storaged/store/leases.h"
+#include "storaged/salvage/lease_records.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
 #include "storaged/store/users.h"
@@ -11,13 +11,14 @@
 static const struct part {
     enum system_part bit;
     const char *kinds; /* the first bytes of its records */
+    char witness; /* it is empty if no record has this kind; 0: it is mended instead of dropped */
     const char *text;
 } parts[] = {
-    {PART_LEASES, "AEJKLNOQW",
-     "Any leases and locks were dropped, so their keys no longer expire."},
-    {PART_USERS, "BRSU", "Any users and roles of etcd were dropped."},
-    {PART_TOKENS, "P", "Tokens may be missing. Check conure-repl token list."},
-    {PART_RESULTS, "IT", "Any idempotency keys were dropped."},
+    {PART_LEASES, "L", 0, "Leases may be missing."},
+    {PART_LOCKS, "JQW", 'W', "Any locks were released."},
+    {PART_USERS, "BRSU", RECORD_AUTH, "Any users and roles of etcd were dropped."},
+    {PART_TOKENS, "OP", 0, "Tokens may be missing. Check conure-repl token list."},
+    {PART_RESULTS, "IT", 'T', "Any idempotency keys were dropped."},
 };
 #define PARTS_END (parts + sizeof(parts) / sizeof(*parts))
 
@@ -42,50 +43,44 @@ static void name_keys(const struct ranges *lost, char kind, struct ranges *into)
                                            without_kind(lost->spans[i].end, kind)});
 }
 
-static bool is_dropped(const struct losses *losses, char kind)
+static bool is_affected(struct store *store, const struct ranges *lost, const struct part *part)
 {
-    for (const struct part *part = parts; part < PARTS_END; part++)
-        if (strchr(part->kinds, kind)) /* tokens do not refer to each other */
-            return part->bit != PART_TOKENS && losses->parts & part->bit;
-    return false;
+    bool lacks_any = part->bit == PART_LOCKS && lacks(lost, 'L');
+    for (const char *kind = part->kinds; *kind; kind++)
+        lacks_any = lacks_any || lacks(lost, *kind);
+    return lacks_any &&
+           (!part->witness || lacks(lost, part->witness) || system_has(store, part->witness));
 }
 
-static int mend_record(struct store *store, struct bytes name, struct bytes value,
-                       struct losses *losses)
+/* A separate origin needs a key without one (store/lineage.h). */
+static bool is_dropped(struct store *store, const struct losses *losses, struct bytes name)
 {
     char kind = (char)name.bytes[0];
-    struct bytes key = without_kind(name, kind);
-    uint64_t lease = kind == 'A' ? wire_load_u64(value.bytes) : 0;
     struct tree_record record;
-    if (is_dropped(losses, kind)) {
-        if (lease)
-            ranges_add(&losses->unleased, span_of_key(key));
-        return system_remove(store, name);
-    }
-    if ((!lease && kind != ORIGIN_SYSTEM_KEY) || !losses_concern(losses, span_of_key(key)))
-        return 0;
-    int code = store_get(store, key, &record);
-    if (code < 0 || (!code && (lease || !record.origin.version)))
-        return code;
-    return lease ? leases_detach(&(struct apply){.store = store}, key, lease)
-                 : system_remove(store, name);
+    for (const struct part *part = parts; part < PARTS_END; part++)
+        if (strchr(part->kinds, kind))
+            return part->witness && losses->parts & part->bit;
+    return kind == ORIGIN_SYSTEM_KEY &&
+           (store_get(store, without_kind(name, kind), &record) || record.origin.version);
 }
 
 static int mend_records(struct store *store, struct losses *losses)
 {
+    struct lease_records leases = {.store = store, .losses = losses};
     struct system_key name = system_key_of(0, NULL, NULL);
     struct tree_record record;
-    int code;
-    while (!(code = replay_make_room(store, 0)) &&
-           !(code = system_find(store, system_bytes(&name), &record))) {
+    int code = 0;
+    while (!code && !(code = system_find(store, system_bytes(&name), &record))) {
         name.length = 0;
         system_append(&name, record.key.bytes, record.key.length);
-        code = mend_record(store, system_bytes(&name), record.value, losses);
-        if (code)
-            break;
+        record.key = system_bytes(&name);
+        code = is_dropped(store, losses, record.key) ? system_remove(store, record.key)
+                                                     : lease_records_mend(&leases, &record);
+        if (!code)
+            code = replay_reserve(store, 0);
         system_append(&name, "", 1);
     }
-    return code < 0 ? code : 0;
+    return code < 0 ? code : lease_records_finish(&leases);
 }
 
 int system_parts_mend(struct store *store, const struct commit *commit, struct losses *losses)
@@ -94,17 +89,17 @@ int system_parts_mend(struct store *store, const struct commit *commit, struct l
     bool is_large = commit->meta.pages * PAGE_BYTES >= STORE_MEMTABLE_FROM_BYTES;
     struct system_key counting = system_key_of('C', NULL, NULL);
     for (const struct part *part = parts; part < PARTS_END; part++)
-        for (const char *kind = part->kinds; *kind; kind++)
-            losses->parts |= lacks(lost, *kind) ? part->bit : 0;
-    if (!lacks(lost, RECORD_AUTH) && !system_has(store, RECORD_AUTH))
-        losses->parts &= ~(unsigned)PART_USERS; /* there never were any */
-    losses->must_lock = losses->parts & (PART_USERS | PART_TOKENS);
-    name_keys(lost, 'A', &losses->unleased);
+        losses->parts |= is_affected(store, lost, part) ? part->bit : 0;
+    losses->must_lock = losses->parts & PART_USERS || lacks(lost, 'P');
+    if (lacks(lost, 'K') || lacks(lost, 'L'))
+        name_keys(lost, 'A', &losses->unleased);
     if (commit->meta.version < PAGE_FORMAT_ORIGINS || system_has(store, ORIGIN_SYSTEM_KEY))
         name_keys(lost, ORIGIN_SYSTEM_KEY, &losses->uncertain);
     if (lacks(lost, MEMTABLE_LOG_KEY) && (is_large || commit->may_have_memtable))
         ranges_add(&losses->uncertain, SPAN_OF_ALL);
-    int code = mend_records(store, losses);
+    int code = replay_reserve(store, 0);
+    if (!code)
+        code = mend_records(store, losses);
     if (!code && lacks(lost, 'C')) /* origins need it (lineage.h) */
         code = system_put(store, system_bytes(&counting), store_applied_index(store),
                           (struct bytes){0});
@@ -120,7 +115,7 @@ static int add_locking_token(struct store *store)
                                 .kind = ENTRY_COMMAND,
                                 .data = command.bytes,
                                 .data_bytes = command.length};
-    int code = replay_make_room(store, command.length);
+    int code = replay_reserve(store, command.length);
     if (!code)
         code = store_apply(store, &entry, &(struct command_result){0});
     buffer_free(&command);

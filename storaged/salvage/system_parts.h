@@ -1,5 +1,5 @@
 /* Makes the system records (store/system.h) of a salvaged store consistent. Records that refer to each
- * other form a part, which is dropped as a whole if one of them may be lost. Owner: storaged.
+ * other form a part, which is mended or dropped if one of them may be lost. Owner: storaged.
  *
  * Functions return the errors of store_apply. */
 #pragma once
@@ -7,8 +7,6 @@
 #include "storaged/salvage/commit.h"
 #include "storaged/salvage/losses.h"
 #include "storaged/store/store.h"
-
-enum system_part { PART_LEASES = 1, PART_USERS = 2, PART_TOKENS = 4, PART_RESULTS = 8 };
 
 /* The store is a copy of the commit. Also removes the records about missing keys. */
 int system_parts_mend(struct store *store, const struct commit *commit, struct losses *losses);

@@ -145,6 +145,28 @@ class Alone(unittest.TestCase):
         result = salvage(node)
         self.assertEqual((result.values, result.labels("between")), (VALUES | {"later": "v"}, {"uncertain"}))
 
+    def test_page_of_leases_costs_only_those(self):
+        node = self.node
+        lease = node.grant()
+        puts = [{"put": {"key": f"{name}/{i:03}", "value": "v", name: value}}
+                for name, value in (("lease", lease), ("ttl", 5000)) for i in range(400)]
+        node.ask("POST", "/txn", json.dumps({"then": puts}))
+        rebuild_from_backup(node)
+        node.stop()
+        texts = b"Alease/200", b"Attl/100", lease.to_bytes(8, "big") + b"lease/200", b"\1\0\0\0ttl/300"
+        for text in texts:
+            self.assertTrue(files.flip_text(files.store_of(node), text))
+            result = salvage(node)
+            shutil.rmtree(node.data.with_suffix(".damaged"))
+            listed = map(json.loads, node.start().ask("GET", "/kv?start=lease&end=&leases=true").splitlines()[:-1])
+            unleased = [each["key"] for each in listed if "lease" not in each]
+            self.assertEqual((re.findall('without lease: key "(.*)"', result.report), result.ranges), (unleased, []))
+            self.assertIn(len(unleased), range(1, 100) if text == texts[-1] else [0])
+            rebuild_from_backup(node)
+            node.stop()
+        node.start().ask("DELETE", f"/leases/{lease}")
+        self.assertEqual(values_in(node.shell("export", "lease/")), {})
+
     def check_lost_credentials(self):
         node = self.node
         rebuild_from_backup(node)

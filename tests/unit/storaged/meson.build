@@ -42,6 +42,7 @@ names = [
   'serve/test_records',
   'tree/test_rot',
   'serve/test_scans',
+  'salvage/test_ranges',
   'serve/test_scrub',
   'serve/test_seek',
   'serve/test_slow_clients',
@@ -105,7 +106,7 @@ endforeach
 model_names = ['test_change_log', 'test_change_times', 'test_eval', 'test_random_scans', 'test_store', 'test_transaction', 'test_view']
 foreach name : programs.keys()
   if name in ['test_archive_model', 'test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
-              'test_memory', 'test_pager', 'test_rot', 'test_slow_clients', 'test_text_search', 'test_tree']
+              'test_memory', 'test_pager', 'test_ranges', 'test_rot', 'test_slow_clients', 'test_text_search', 'test_tree']
     continue
   endif
   test(name + '_memtable', programs[name], suite: name in model_names ? ['unit', 'storaged', 'thorough'] : ['nightly', 'memtable'], timeout: 600,
