@@ -1,6 +1,7 @@
 #include "raftd/survey.h"
 
 #include "common/datadir.h"
+#include "common/file.h"
 #include "common/limits.h"
 #include "proto/contracts/applied_file.h"
 #include "proto/contracts/backup_file.h"
@@ -230,7 +231,9 @@ int survey_salvage(const struct config *config)
     if (chdir(config->data_dir) < 0)
         return fail(&error, error_set_errno(&error, -errno, "cannot use %s", config->data_dir));
     backup_put_header(&survey.out);
-    int code = log_salvage(add_entry, &survey, &last_index, &error);
+    /* After a crash, only this file shows that the last segment or write has vanished. */
+    int code =
+        log_salvage(!file_is_present(APPLIED_FILE_PATH), add_entry, &survey, &last_index, &error);
     uint64_t applied_index = applied_file_read().index;
     if (!code && last_index != LOG_END_UNKNOWN && write_entries(&survey))
         apply_begin(&survey.entries, &(struct apply_head){MAX(last_index, applied_index) + 1});

@@ -155,7 +155,8 @@ static int salvage_log(const struct config *config, const char *data_dir)
 /* `path` is a data directory, its store/, or a conure.db, which is used with its log if it has one. */
 static int salvage(const struct config *config, const char *path, struct restored *restored)
 {
-    char file[LIMIT_PATH_BYTES_MAX + sizeof(DATADIR_TREE_PATH)], data_dir[LIMIT_PATH_BYTES_MAX];
+    char file[LIMIT_PATH_BYTES_MAX + sizeof(DATADIR_REPLICATED_PATH DATADIR_TREE_PATH)],
+        data_dir[LIMIT_PATH_BYTES_MAX];
     snprintf(file, sizeof(file), "%s/" DATADIR_TREE_PATH, path);
     bool has_log = find_data_dir(file, data_dir);
     if (!has_log && !file_is_present(file))
@@ -165,7 +166,19 @@ static int salvage(const struct config *config, const char *path, struct restore
     int code = has_log ? salvage_log(config, data_dir) : 0;
     struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--salvage", file);
     task.input = has_log ? STAGING_ENTRIES_PATH : "/dev/null";
-    return code ? code : create_store(task, restored);
+    if (!code)
+        code = create_store(task, restored);
+    if (code || !has_log)
+        return code;
+    snprintf(file, sizeof(file), "%s/" DATADIR_REPLICATED_PATH, data_dir);
+    if (file_is_present(file))
+        fprintf(
+            stderr,
+            "Warning: this is only the data of one member, up to term %llu and revision %llu. "
+            "Salvage the others, too.\n"
+            "Use the one with the highest term, and of these the one with the highest revision.\n",
+            restored->term, restored->index);
+    return 0;
 }
 
 /* The log of the new cluster begins after the restored state. */
@@ -269,6 +282,8 @@ static int restore(const struct config *config, const char *path)
         exit_code = begin_cluster(config, &restored, revision);
     if (exit_code) {
         staging_abandon();
+        if (is_salvage) /* the data was moved away, so a start would create an empty, open cluster */
+            (void)staging_begin(&error);
         return exit_code;
     }
     code = staging_commit(&error);

@@ -31,6 +31,9 @@
 #define TOKEN_BYTES_MAX (17u << 10)
 /* Stands for a client that needs no token, because it is root or the user of the node. */
 #define TOKEN_ADMIN UINT64_MAX
+/* A token without a secret. A salvage adds it if credentials may be lost. While it exists,
+ * etcd_trust_client_ca has no effect, because etcd's auth may have been enabled. */
+#define TOKEN_SALVAGE ((UINT64_C(1) << 62) - 1)
 
 enum token_right {
     TOKEN_READ = 1,

@@ -1,7 +1,5 @@
 #include "proto/contracts/applied_file.h"
 
-#include "common/datadir.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -10,7 +8,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define PATH DATADIR_RUN_PATH "/applied"
 #define FLAGS (O_CLOEXEC | O_NOFOLLOW)
 
 struct content {
@@ -38,7 +35,7 @@ int applied_file_map(void)
     const struct sigaction action = {.sa_sigaction = on_bus_error,
                                      .sa_flags = SA_SIGINFO | SA_NODEFER};
     void *map = MAP_FAILED;
-    int fd = open(PATH, O_RDWR | O_CREAT | FLAGS, 0600);
+    int fd = open(APPLIED_FILE_PATH, O_RDWR | O_CREAT | FLAGS, 0600);
     if (fd < 0)
         return -errno;
     if (lseek(fd, 0, SEEK_END) >= (off_t)sizeof(*mapped) || !ftruncate(fd, sizeof(*mapped)))
@@ -90,7 +87,7 @@ void applied_file_unmap(void)
 static struct content read_content(void)
 {
     struct content content = {0};
-    int fd = open(PATH, O_RDONLY | FLAGS);
+    int fd = open(APPLIED_FILE_PATH, O_RDONLY | FLAGS);
     if (fd < 0)
         return content;
     bool has_entry = pread(fd, &content, sizeof(content), 0) >= (ssize_t)sizeof(content.applied);
@@ -111,7 +108,7 @@ struct applied_entry applied_file_read_acknowledged(uint64_t cluster)
 
 int applied_file_clear(void)
 {
-    int fd = open(PATH, O_WRONLY | FLAGS);
+    int fd = open(APPLIED_FILE_PATH, O_WRONLY | FLAGS);
     if (fd < 0)
         return -errno;
     int code =

@@ -8,7 +8,11 @@
  * Both write through a mapping and never sync. After a power failure, the file may name earlier entries or none. */
 #pragma once
 
+#include "common/datadir.h"
+
 #include <stdint.h>
+
+#define APPLIED_FILE_PATH DATADIR_RUN_PATH "/applied"
 
 struct applied_entry {
     uint64_t index, term; /* zeros: none */

@@ -12,6 +12,7 @@
 #define UNREADABLE 0x55 /* neither a record nor the zeros after the last one */
 
 struct salvage {
+    bool needs_seal;
     log_visit_fn *fn;
     void *context;
     uint64_t index, last_index;
@@ -60,12 +61,14 @@ static void scan(struct salvage *salvage, const uint8_t *bytes, uint64_t length)
         end = at + record_bytes_of(record.data_bytes);
     }
     bool has_end = has_seed && (end + SEGMENT_END_BYTES > length || !wire_load_u64(bytes + end));
-    salvage->last_index = has_end ? salvage->index : LOG_END_UNKNOWN;
+    salvage->last_index = has_end && !salvage->needs_seal ? salvage->index : LOG_END_UNKNOWN;
 }
 
-int log_salvage(log_visit_fn *fn, void *context, uint64_t *ret_last_index, struct error *error)
+int log_salvage(bool needs_seal, log_visit_fn *fn, void *context, uint64_t *ret_last_index,
+                struct error *error)
 {
-    struct salvage salvage = {.fn = fn, .context = context, .last_index = LOG_END_UNKNOWN};
+    struct salvage salvage = {
+        .needs_seal = needs_seal, .fn = fn, .context = context, .last_index = LOG_END_UNKNOWN};
     struct buffer file = {0};
     uint64_t *firsts = NULL;
     size_t count = 0;

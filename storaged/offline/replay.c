@@ -6,9 +6,15 @@
 #include <errno.h>
 #include <string.h>
 
+int replay_commit(struct store *store, struct error *error)
+{
+    store_note_change(store);
+    return restore_commit(store, error);
+}
+
 int replay_reserve(struct store *store, size_t bytes)
 {
-    int code = store_is_full(store) ? restore_commit(store, &(struct error){""}) : 0;
+    int code = store_is_full(store) ? replay_commit(store, &(struct error){""}) : 0;
     pager_trim_verified(store_pager(store), 0);
     return code ? code : store_reserve(store, bytes, 1);
 }

@@ -15,6 +15,8 @@ typedef int replay_fn(void *context, uint64_t first_index, struct message_list l
 int replay_walk(FILE *in, replay_fn *fn, void *context, struct error *error);
 int replay_entry(struct store *store, const struct apply_entry *entry, struct error *error);
 
+/* Writes a checkpoint, also if records have changed without an entry. */
+int replay_commit(struct store *store, struct error *error);
 /* Before a change of this size: bounds the memory with a checkpoint, and reserves the space. Returns 0 or a
  * negative errno. */
 int replay_reserve(struct store *store, size_t bytes);

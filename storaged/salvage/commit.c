@@ -9,6 +9,7 @@
 struct orphan {
     struct page_ref ref; /* number 0: it was dropped */
     struct buffer first_key;
+    bool is_ambiguous;
 };
 
 struct walk {
@@ -59,10 +60,9 @@ static int walk_leaf(struct walk *walk, struct page_ref ref, struct span span)
         code = page_reader_record(reader, node_record(page, slot), &record);
         if (record.is_overflow)
             mark(walk, record_run(node_record(page, slot)).number, record_run_pages(&record));
-        if (code)
-            code = lose(walk, code, span_of_key(record.key));
-        else if (span_contains(span, record.key))
-            code = walk->fn(walk->context, &record);
+        if (!span_contains(span, record.key))
+            return 0; /* an outdated orphan */
+        code = code ? lose(walk, code, span_of_key(record.key)) : walk->fn(walk->context, &record);
     }
     return code;
 }
@@ -112,6 +112,21 @@ int commit_walk(struct commit *commit, enum tree_kind tree, cursor_visit_fn *fn,
 
 /* ---- orphans ---- */
 
+/* Keys of the history begin with a big-endian number. Those of system records begin with a capital letter, and
+ * these records contain binary numbers or nothing. */
+static bool fits_other_tree(const uint8_t *at)
+{
+    struct tree_record record;
+    record_decode(at, &record);
+    struct bytes key = record.key, value = record.value;
+    if (!key.bytes[0] || key.bytes[0] == UINT8_MAX)
+        return key.length <= 2 * sizeof(uint64_t);
+    return ((key.bytes[0] >= 'A' && key.bytes[0] <= 'Z') || memtable_is_log(key)) &&
+           !record.origin.version &&
+           (record.is_overflow || !value.length || value.length == sizeof(uint64_t) ||
+            memchr(key.bytes, 0, key.length) || memchr(value.bytes, 0, value.length));
+}
+
 static int add_if_leaf(struct commit *commit, uint64_t number)
 {
     struct page_reader *reader = commit->reader;
@@ -126,36 +141,42 @@ static int add_if_leaf(struct commit *commit, uint64_t number)
         return code == -EBADMSG ? 0 : code;
     struct bytes key = node_key(reader->run.bytes, 0);
     buffer_append(&orphan.first_key, key.bytes, key.length);
+    orphan.is_ambiguous = true;
+    for (unsigned slot = 0; slot < node_count(reader->run.bytes); slot++)
+        orphan.is_ambiguous &= fits_other_tree(node_record(reader->run.bytes, slot));
     buffer_append(&commit->orphans, &orphan, sizeof(orphan));
-    commit->records += node_count(reader->run.bytes);
     return 0;
 }
 
+/* The newest version of a leaf comes first. */
 static int compare_orphans(const void *a, const void *b)
 {
-    return bytes_compare(first_key_of(a), first_key_of(b));
+    const struct orphan *one = a, *other = b;
+    int order = bytes_compare(first_key_of(one), first_key_of(other));
+    return order ? order : wire_compare_u64(&other->ref.transaction, &one->ref.transaction);
 }
 
-/* Without the free map, they cannot be told from the leaves of earlier commits. */
+static int mark_free_pages(struct walk *walk)
+{
+    const struct meta *meta = &walk->commit->meta;
+    int code = page_reader_page(walk->commit->reader, meta->free_map, PAGE_FREE_MAP);
+    if (code)
+        return code == -EBADMSG ? 0 : code;
+    const uint8_t *run = walk->commit->reader->run.bytes;
+    size_t bytes = (size_t)page_run(run) * PAGE_BYTES - PAGE_HEADER_BYTES;
+    mark(walk, meta->free_map.number, page_run(run));
+    for (size_t i = 0; i < MIN(bytes, freemap_bytes(meta->pages)); i++)
+        walk->reached[i] |= run[PAGE_HEADER_BYTES + i];
+    return 0;
+}
+
 static int find_orphans(struct walk *walk)
 {
     struct commit *commit = walk->commit;
-    uint8_t *reached = walk->reached;
     const struct meta *meta = &commit->meta;
-    int code = 0;
-    if (meta->free_map.number) {
-        code = page_reader_page(commit->reader, meta->free_map, PAGE_FREE_MAP);
-        commit->may_have_memtable |= code != 0;
-        if (code)
-            return code == -EBADMSG ? 0 : code;
-        const uint8_t *run = commit->reader->run.bytes;
-        mark(walk, meta->free_map.number, page_run(run));
-        size_t bytes = (size_t)page_run(run) * PAGE_BYTES - PAGE_HEADER_BYTES;
-        for (size_t i = 0; i < MIN(bytes, freemap_bytes(meta->pages)); i++)
-            reached[i] |= run[PAGE_HEADER_BYTES + i];
-    }
+    int code = meta->free_map.number ? mark_free_pages(walk) : 0;
     for (uint64_t number = PAGE_METAS; !code && number < meta->pages; number++) {
-        if (reached[number / 8] >> number % 8 & 1)
+        if (walk->reached[number / 8] >> number % 8 & 1)
             continue;
         commit->may_have_memtable = true;
         code = commit->orphaned.count ? add_if_leaf(commit, number) : 0;
@@ -166,15 +187,12 @@ static int find_orphans(struct walk *walk)
     return code;
 }
 
-/* Keys of the history begin with a revision, and those of system records with a capital letter. */
 bool commit_drop_ambiguous(struct commit *commit)
 {
     struct orphan *orphan;
     bool has_dropped = false;
     for (size_t i = 0; (orphan = orphan_at(commit, i)); i++) {
-        uint8_t first = orphan->first_key.bytes[0];
-        if (first < ' ' || first == UINT8_MAX || (first >= 'A' && first <= 'Z') ||
-            first == MEMTABLE_LOG_KEY) {
+        if (orphan->is_ambiguous) {
             orphan->ref.number = 0;
             has_dropped = true;
         }

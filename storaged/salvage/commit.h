@@ -1,8 +1,8 @@
 /* Reads one commit of a damaged conure.db, and passes over the pages that fail their check. The branch above
  * such a page says which keys it had. Owner: storaged.
  *
- * The leaves below a damaged branch are *orphans*: the free map says that they are in use, but no tree
- * reaches them. Nothing vouches for an orphan except the state hash of the whole commit.
+ * The leaves below a damaged branch are *orphans*: no tree reaches them, and the free map, if it is intact,
+ * says that they are in use. Nothing vouches for an orphan except the state hash of the whole commit.
  *
  * Functions return 0, or an errno that says nothing about the file. */
 #pragma once
@@ -19,7 +19,7 @@ struct commit {
     /* From commit_survey. */
     struct ranges lost[TREES_COUNT];
     struct ranges orphaned; /* the keys below damaged branches; they are not in `lost` */
-    uint64_t records;       /* that can be read, without the history */
+    uint64_t records;       /* that its trees reach, without the history */
     /* Blocks of a memtable were read, or pages are in use that no tree reaches. */
     bool may_have_memtable;
     struct buffer orphans;

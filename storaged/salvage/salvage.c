@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/file.h"
+#include "storaged/offline/replay.h"
 #include "storaged/salvage/commit.h"
 #include "storaged/salvage/entries.h"
 #include "storaged/salvage/system_parts.h"
@@ -39,6 +40,8 @@ static int open_source(struct salvage *salvage, const char *source)
         code = page_reader_metas(&salvage->reader, metas);
     if (code == -EPROTO)
         return error_set(salvage->error, TOOLS_FAILED, "a later release has written it");
+    if (code == -EISDIR)
+        return error_set(salvage->error, TOOLS_FAILED, "this is not the data directory of a node");
     if (code && !file_is_damaged(code))
         return error_set_errno(salvage->error, code, "cannot read it");
     for (unsigned i = 0; i < COMMITS; i++)
@@ -112,7 +115,7 @@ static int write_file(struct salvage *salvage, const struct view *view)
     }
     if (code) {
         bulk_abandon(salvage->bulk);
-        return error_set_errno(salvage->error, code, "cannot copy it");
+        return error_set_errno(salvage->error, code, "cannot copy it into data_dir");
     }
     salvage->is_verified =
         !memcmp(bulk_state_hash(salvage->bulk), meta->state_hash, sizeof(meta->state_hash));
@@ -150,28 +153,30 @@ static int mend(struct salvage *salvage, struct store *store)
         ranges_add(&losses->uncertain, SPAN_OF_ALL);
     ranges_move(&losses->lost, &commit->lost[TREE_KEYS]);
     ranges_move(&losses->uncertain, &commit->orphaned);
+    buffer_printf(&salvage->report, "Found %llu keys in conure.db, which had %llu.\n",
+                  (unsigned long long)store_keys(store), (unsigned long long)commit->meta.keys);
     int code = system_parts_mend(store, commit, losses);
     return code ? error_set_errno(salvage->error, code, "cannot write the store") : 0;
 }
 
-/* A change of tokens gets a checkpoint at once, so the newest commit has it even without the log. */
 static int replay(struct salvage *salvage, struct store *store)
 {
     struct losses *losses = &salvage->losses;
     int code = entries_apply(salvage->entries, store, losses, salvage->error);
     if (code)
         return code;
-    if (!salvage->reach.is_complete) {
+    if (!salvage->reach.is_complete)
         losses_miss_entry(losses, salvage->reach.index + 1);
-        losses->must_lock |= salvage->reach.has_gap || !salvage->commits[1].meta.transaction;
-        buffer_printf(
-            &salvage->report,
-            "The log is damaged or missing, so writes from revision %llu on may be lost.\n",
-            (unsigned long long)losses->missing_index);
-    }
-    *salvage->restored = (struct restored){.index = store_applied_index(store),
-                                           .term = store_applied_term(store),
-                                           .keys = store_keys(store)};
+    /* A conure.db without its node stands for its last commit, as in any restore. */
+    bool is_only_file = ftell(salvage->entries) == 0 && salvage->commits[1].meta.transaction;
+    losses->must_lock |= losses->missing_index && !is_only_file;
+    if (losses->missing_index)
+        buffer_printf(&salvage->report,
+                      "Writes from revision %llu on may be lost, including changes of tokens and "
+                      "users: check these.\n",
+                      (unsigned long long)losses->missing_index);
+    *salvage->restored = (struct restored){store_applied_index(store), store_applied_term(store),
+                                           store_keys(store), store_clock_ms(store)};
     code = system_parts_finish(store, losses, &salvage->report);
     return code ? error_set_errno(salvage->error, code, "cannot write the store") : 0;
 }
@@ -188,8 +193,8 @@ static int change_store(struct salvage *salvage, const struct config *config,
     if (!salvage->keeps_history)
         store_limit_history(store, 0, 0);
     code = step(salvage, store);
-    if (!code && store_has_changes(store))
-        code = restore_commit(store, salvage->error);
+    if (!code)
+        code = replay_commit(store, salvage->error);
     store_close(store);
     return code;
 }

@@ -3,7 +3,6 @@
 #include "storaged/offline/replay.h"
 #include "storaged/salvage/lease_records.h"
 #include "storaged/store/system.h"
-#include "storaged/store/tokens.h"
 #include "storaged/store/users.h"
 
 #define LOCKING_TOKEN "salvage"
@@ -109,16 +108,14 @@ int system_parts_mend(struct store *store, const struct commit *commit, struct l
 /* No secret has the hash zero. */
 static int add_locking_token(struct store *store)
 {
-    struct buffer command = {0};
-    token_create_encode(&command, &(struct token){.id = LOCKING_TOKEN});
-    struct apply_entry entry = {.term = store_applied_term(store),
-                                .kind = ENTRY_COMMAND,
-                                .data = command.bytes,
-                                .data_bytes = command.length};
-    int code = replay_reserve(store, command.length);
+    struct system_key name = system_key_of('P', &(uint64_t){TOKEN_SALVAGE}, NULL);
+    struct buffer value = {0};
+    token_encode(&value, &(struct token){.id = LOCKING_TOKEN});
+    int code = replay_reserve(store, value.length);
     if (!code)
-        code = store_apply(store, &entry, &(struct command_result){0});
-    buffer_free(&command);
+        code = system_put(store, system_bytes(&name), store_applied_index(store),
+                          buffer_bytes(&value));
+    buffer_free(&value);
     return code;
 }
 
@@ -127,10 +124,10 @@ int system_parts_finish(struct store *store, const struct losses *losses, struct
     for (const struct part *part = parts; part < PARTS_END; part++)
         if (losses->parts & part->bit)
             buffer_printf(report, "%s\n", part->text);
-    if (!losses->must_lock || tokens_are_required(store))
+    if (!losses->must_lock || users_are_enabled(store))
         return 0;
     buffer_printf(report, "Authentication may have been on, so the token \"" LOCKING_TOKEN
-                          "\" keeps all clients out.\n"
+                          "\" keeps out all clients without a token.\n"
                           "With conure-repl --data-dir, create the tokens that you need, if any, "
                           "and then delete that one.\n");
     return add_locking_token(store);

@@ -253,6 +253,11 @@ bool store_has_changes(const struct store *store)
            pager_is_short_of_space(store->pager) || store_waits_for_pages(store);
 }
 
+void store_note_change(struct store *store)
+{
+    store->moved = true;
+}
+
 bool store_is_as_found(const struct store *store)
 {
     return !store->durable_index && !store->moved && store->applied_index == store->found_index;

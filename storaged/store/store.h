@@ -166,6 +166,8 @@ void store_report_small_disk(struct store *store);
  * applied. Returns the same as pager_reserve. */
 int store_reserve(struct store *store, uint64_t bytes, uint64_t entries);
 
+/* Records have changed without an entry, so store_checkpoint_begin has something to write. */
+void store_note_change(struct store *store);
 /* So many pages have changed that entries must wait for the checkpoint. */
 bool store_is_full(const struct store *store);
 bool store_wants_checkpoint(const struct store *store);

@@ -38,6 +38,7 @@ struct access {
     bool has_accounts; /* from this connection to storaged */
     /* The tokens are from a time with auth enabled, so there may be more when USERS disables it. */
     bool has_placeholder;
+    bool is_salvaged; /* TOKEN_SALVAGE exists */
 };
 
 /* ---- the tokens of the cluster ---- */
@@ -52,6 +53,7 @@ static void ask(struct access *access);
 
 static void forget_tokens(struct access *access)
 {
+    access->is_salvaged = false;
     while (access->count)
         rights_free(&access->tokens[--access->count].rights);
     access->has_placeholder = false;
@@ -61,6 +63,7 @@ static void forget_tokens(struct access *access)
 static void add_token(struct access *access, const struct tokens_record *record)
 {
     struct access_token *added = &access->tokens[access->count++];
+    access->is_salvaged |= record->number == TOKEN_SALVAGE;
     added->number = record->number;
     (void)token_decode(record->token, record->token_bytes, &added->token);
     added->rights = rights_of_token(&added->token);
@@ -224,6 +227,12 @@ const struct rights *access_rights(const struct request *request)
     static const struct rights none;
     const struct rights *rights = rights_of(request);
     return rights ? rights : &none;
+}
+
+bool access_may_trust_ca(const struct front *front)
+{
+    const struct access *access = front->access;
+    return !access->accounts.state.is_enabled && !access->is_salvaged;
 }
 
 bool access_is_still_valid(const struct request *request)

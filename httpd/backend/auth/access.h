@@ -42,6 +42,8 @@ bool access_is_outdated(const struct front *front);
 const struct accounts *access_accounts(const struct front *front);
 /* Whether there are tokens, etcd's auth is enabled, or initial_token_file is set. */
 bool access_is_closed(const struct front *front);
+/* Whether etcd_trust_client_ca may give a certificate all rights. */
+bool access_may_trust_ca(const struct front *front);
 /* Whether only the last of these is true, so that no client is admitted (initial_token.h). */
 bool access_awaits_token(const struct front *front);
 

@@ -179,7 +179,7 @@ static bool needs_no_login(const struct request *request, struct bytes name)
     const struct front *front = request->front;
     return !access_is_closed(front) ||
            (front->config->etcd_trust_client_ca && request_is_encrypted(request) &&
-            !access_awaits_token(front) && !access_accounts(front)->state.is_enabled &&
+            !access_awaits_token(front) && access_may_trust_ca(front) &&
             !access_token_number(front, name));
 }
 

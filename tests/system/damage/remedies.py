@@ -17,6 +17,7 @@ from salvaged import Salvaged, values_in
 from support.lib.cluster import Cluster
 from support.lib.http_client import request
 from support.lib.node import Node, output_of
+from support.lib.pki import Pki
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 
@@ -27,8 +28,8 @@ VALUES = {"first": "v"} | {f"k/{i:03}": f"value of {i:03}".ljust(300, ".") for i
 KEYS_OF_A_PAGE = 13
 
 
-def fill(node):
-    puts = [{"put": {"key": key, "value": value}} for key, value in VALUES.items()]
+def fill(node, values=VALUES):
+    puts = [{"put": {"key": key, "value": value}} for key, value in values.items()]
     node.ask("POST", "/txn", json.dumps({"then": puts}))
 
 
@@ -112,6 +113,31 @@ class Alone(unittest.TestCase):
         self.check_refusal("is damaged")
         self.check_complete(salvage(self.node))
 
+    def test_branch_and_free_map_and_leaf_cost_only_that_leaf(self):
+        node, capitals = self.node, {key.upper(): value for key, value in VALUES.items()}
+        fill(node, capitals)
+        rebuild_from_backup(node)
+        node.stop()
+        pages = files.pages_by_kind(files.store_of(node).read_bytes())
+        for number in pages["branch"] + pages["keys"][:1] + pages.get("free map", []):
+            files.overwrite(files.store_of(node), number * files.PAGE, bytes(files.PAGE))
+        values = salvage(node).values
+        self.assertLess(values.items(), (VALUES | capitals).items())
+        self.assertGreaterEqual(len(values), 2 * len(VALUES) - KEYS_OF_A_PAGE - 1)
+
+    def test_end_of_the_log_is_uncertain_without_any_evidence(self):
+        self.node.kill()
+        shutil.rmtree(self.node.data / "run")
+        result = salvage(self.node)
+        self.assertEqual((result.values, result.labels("any")), (VALUES, {"uncertain"}))
+        self.assertEqual(request(self.node.start().http, "GET /kv/first")[0], 401)
+
+    def test_file_without_its_log(self):
+        source = move_aside(self.node)
+        self.assertIn("uncertain: all keys", self.node.restore(shutil.copy(source / "conure.db", self.node.folder),
+                                                               "--salvage"))
+        self.assertEqual(self.node.start().get("first"), "v")
+
     def test_history_costs_no_key(self):
         rebuild_from_backup(self.node)
         self.node.stop()
@@ -189,16 +215,21 @@ class Alone(unittest.TestCase):
         self.node.v3("auth/user/grant", user="root", role="root")
         self.node.v3("auth/enable")
         self.check_lost_credentials()
-        self.node.shell("token", "delete", "salvage")
-        self.assertEqual(self.node.get("first"), "v")
+        self.node.stop()
+        node = self.enterContext(Node(BUILD, folder=self.node.folder, pki=Pki(self.node.folder, ["127.0.0.1"]),
+                                      etcd_trust_client_ca="true"))
+        self.assertRaises(OSError, node.v3, "kv/range", key=b"first")
+        node.shell("token", "delete", "salvage")
+        node.wait_until("the certificate is trusted", lambda: node.v3("kv/range", key=b"first"))
 
     def test_mistakes_create_no_data(self):
         node, target = self.node, Node(BUILD, name="target", folder=self.node.folder)
         node.shell("backup", node.folder / "backup")
         for words, text in (([node.data], "stop it first"), ([node.folder / "backup"], "without --salvage"),
-                            ([node.folder], "cannot read"), ([node.data, "--at=5"], "cannot be used")):
+                            ([node.folder], "not the data directory"), ([node.data, "--at=5"], "cannot be used")):
             done = launch(target, "restore", "--salvage", *words)
             self.assertTrue(done.returncode and text in done.stdout and not files.store_of(target).exists(), done)
+        self.assertNotEqual(target.spawn().child.wait(PATIENCE_S), 0)
         node.stop()
         self.assertIn("Move the directory away", launch(node, "restore", "--salvage", node.data).stdout)
         self.assertIn("No key is lost", launch(target, "restore", "--salvage", files.store_of(node)).stdout)
@@ -228,7 +259,7 @@ class Three(unittest.TestCase):
             self.assertTrue(files.flip_text(files.store_of(node), b"value of %d50" % i))
         first, other = self.nodes[0], Node(BUILD)
         self.assertEqual(salvage(first).labels("k/050"), {"lost"})
-        Salvaged(other, self.nodes[1].data)
+        self.assertIn("only the data of one member", other.restore(self.nodes[1].data, "--salvage"))
         with other:
             (first.folder / "keys").write_text(other.shell("export", "k/0"))
         first.start().shell("import", "--if-absent", first.folder / "keys")
