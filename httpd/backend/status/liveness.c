@@ -124,7 +124,8 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
             liveness->faults |= 1u << fault;
     if (liveness->faults & ~before)
         check_streams(front);
-    if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck) &&
+    if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck ||
+         (conditions & IS(disk_stalled))) &&
         !loop_timer_is_set(&liveness->probe_timer))
         loop_timer_set(front->loop, &liveness->probe_timer,
                        loop_now_ms(front->loop) + LIVENESS_PROBE_MS, probe, liveness);

@@ -1,8 +1,8 @@
 /* Decides whether this node still learns of changes, so that a stream never looks healthy while it
  * misses them (invariant 19 in proto/README.md). A fault counts only when it has lasted longer than
  * an election or the restart of a daemon. A daemon that hangs reports nothing, so both are probed
- * while there are streams. httpd.check_streams is called when a fault begins to count, and with
- * each probe from then on. */
+ * while there are streams, or the disk is stalled. httpd.check_streams is called when a fault begins
+ * to count, and with each probe from then on. */
 #pragma once
 
 #include "httpd/backend/front_state.h"

@@ -201,11 +201,24 @@ static void lose_quorum(struct node *node)
     recover();
 }
 
+/* The disk of this follower hangs while nobody watches. A later watch must not wait there. */
+static void hang_unwatched(struct node *node)
+{
+    clients_pause_until_us = NEVER;
+    pause_us(10 * SECOND); /* the longest watch of a client */
+    faults_begin("hung disk", node, RAFTD);
+    REQUIRE(write_probe(client_at(latest_leader), false), "a hung follower stops writes");
+    pause_us(WATCH_ENDS_US + 6 * SECOND);
+    expect(node, &(struct response){"GET /watch", "503", ""});
+    recover();
+}
+
 void drills_run(void)
 {
     for (unsigned i = 0; i < COUNT(at_the_leader); i++)
         run(&at_the_leader[i], latest_leader);
     pause_all();
+    hang_unwatched(&nodes[(latest_leader->number + 1) % plan.nodes]);
     lose_quorum(&nodes[(latest_leader->number + plan.nodes - 1) % plan.nodes]);
     for (unsigned i = 0; i < plan.nodes && !plan.has_members_file; i++)
         run(&removal, &nodes[i]);
