@@ -8,7 +8,9 @@
 #include <sys/param.h>
 
 #define LAG_US_MAX (SECOND + plan.election_us) /* on a node that must serve */
-#define SICK_LAG_US_MAX (4 * SECOND + 2 * plan.election_us)
+/* A node with a slow disk serves the clients that return. A change waits for the sync before its own, too. */
+#define SICK_LAG_US_MAX(node)                                                                      \
+    (4 * SECOND + 2 * plan.election_us + 2 * (node)->machine->disk.sync_us)
 
 static const struct range {
     const char *prefix, *etcd_fields;
@@ -155,10 +157,11 @@ static void check_lag(struct watcher *watch)
     if (!next || server->is_closed || server->owner->is_frozen)
         return;
     uint64_t since_us = MAX(MAX(next->applied_us, client->sent_us), calm_since_us());
-    REQUIRE(
-        now_us < since_us ||
-            now_us - since_us < (must_serve(client->node, since_us) ? LAG_US_MAX : SICK_LAG_US_MAX),
-        "%s stalls at n%u before revision %lu", client->name, client->node->number, next->revision);
+    REQUIRE(now_us < since_us || now_us - since_us < (must_serve(client->node, since_us)
+                                                          ? LAG_US_MAX
+                                                          : SICK_LAG_US_MAX(client->node)),
+            "%s stalls at n%u before revision %lu", client->name, client->node->number,
+            next->revision);
 }
 
 static void follow_stream(struct watcher *watch, uint64_t until_us)
