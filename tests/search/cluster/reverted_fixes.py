@@ -89,4 +89,7 @@ REVERTED = [
     ("a slow leader steps down among slow followers", "c8ea9a5c", "slow nodes", [
         ("raftd/core/roles.c", "|| is_disk_hung(raft))", "|| raft->disk_ms >= raft->timing.disk_ms)"),
     ]),
+    ("a node whose disk has long hung accepts a watch", "18ceb8e3", "drill.* expects 503|stalls", [
+        ("httpd/backend/status/liveness.c", "|| (conditions & IS(disk_stalled)))", ")"),
+    ]),
 ]
