@@ -109,24 +109,22 @@ void consensus_note_replicated(const struct consensus *consensus)
     (void)file_sync_name("raft.replicated", DATADIR_REPLICATED_PATH);
 }
 
-/* With other terms, raft/ or conure.db was replaced, and the hard state may have forgotten a vote. */
-void consensus_check_log_end(struct consensus *consensus, uint64_t stored_index,
-                             uint64_t stored_term)
+/* A later term shows that raft/ was replaced, so the hard state may have forgotten a vote. */
+bool consensus_give_up_log(struct consensus *consensus, uint64_t stored_term,
+                           const struct error *damage)
 {
     struct log *log = consensus->log;
-    struct error damage;
-    if (consensus->phase != PHASE_WAITING || !log || stored_index <= log_last_index(log) ||
-        stored_term < log_last_term(log) || stored_term > consensus->hard_state.raft.term ||
+    if (!log || stored_term > consensus->hard_state.raft.term ||
         !file_is_present(DATADIR_REPLICATED_PATH))
-        return;
-    (void)error_set(&damage, 0,
-                    "the log in raft/ ends at %llu, but conure.db has applied index %llu",
-                    (unsigned long long)log_last_index(log), (unsigned long long)stored_index);
-    note_damage(consensus, &damage);
+        return false;
+    note_damage(consensus, damage);
+    if (consensus->phase != PHASE_WAITING) /* the core has used it */
+        consensus_fail(-EBADMSG, "log");
     log_newest_path(log, consensus->damaged_path);
     log_close(log);
     consensus->log = NULL;
     consensus->has_lost_end = true;
+    return true;
 }
 
 bool consensus_recheck_log(struct consensus *consensus)

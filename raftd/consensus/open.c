@@ -308,11 +308,12 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
     }
     if (install->is_pending)
         code = end_install(consensus, stored_index, stored_term, error);
-    consensus_check_log_end(consensus, stored_index, stored_term);
     if (!code && consensus->damaged_path[0])
         return start_without_log(consensus, error);
-    if (!code)
-        code = add_remedy(check_overlap(consensus, stored_index, stored_term, error), error);
+    if (!code && check_overlap(consensus, stored_index, stored_term, error))
+        return consensus_give_up_log(consensus, stored_term, error)
+                   ? start_without_log(consensus, error)
+                   : add_remedy(-EBADMSG, error);
     uint64_t applied_index = code ? 0 : check_applied_file(consensus, stored_index);
     if (!code && consensus->phase == PHASE_NO_CLUSTER) {
         const struct config *config = consensus->options.config;

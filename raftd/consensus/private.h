@@ -84,8 +84,9 @@ int consensus_load_membership(struct consensus *consensus, uint64_t index,
 void consensus_expire_invitation(struct consensus *consensus);
 /* Damage that a snapshot can repair is no error: the log stays NULL, and `damaged_path` is set. */
 int consensus_open_log(struct consensus *consensus, struct error *error);
-/* Has the same effect if the store has applied entries that are missing at the end of the log. */
-void consensus_check_log_end(struct consensus *consensus, uint64_t stored_index,
-                             uint64_t stored_term);
+/* The log lacks the last entry of the store: its end is lost, or a snapshot seemed not to be installed because
+ * storaged could not read it. Returns true if that now counts as such damage. */
+bool consensus_give_up_log(struct consensus *consensus, uint64_t stored_term,
+                           const struct error *damage);
 /* Keeps DATADIR_REPLICATED_PATH up to date. */
 void consensus_note_replicated(const struct consensus *consensus);

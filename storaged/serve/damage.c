@@ -33,9 +33,11 @@ static bool was_left_unusable(struct error *ret_reason)
     size_t length = 0;
     if (file_read_whole("store.unusable", DATADIR_UNUSABLE_PATH, ret_reason->text,
                         sizeof(ret_reason->text) - 1, &length))
-        return false;
+        length = 0;
     ret_reason->text[length] = '\0';
-    (void)file_unlink("store.unusable", DATADIR_UNUSABLE_PATH);
+    if (!file_unlink("store.unusable",
+                     DATADIR_UNUSABLE_PATH)) /* it must not condemn a later store */
+        (void)file_sync_name("store.unusable", DATADIR_UNUSABLE_PATH);
     return length > 0;
 }
 

@@ -288,9 +288,21 @@ class Log(Three):
         files.overwrite(path, files.offsets_of_records(path.read_bytes())[-2], bytes(files.PAGE))
         with frozen(self.leader.pid("raftd"), self.third.pid("raftd")):
             for _ in range(2):  # the first start must not erase the evidence
-                node.spawn().wait_until("it waits", lambda: "but conure.db has applied" in readiness(node))
+                node.spawn().wait_until("it waits", lambda: "the log in raft/ ends at" in readiness(node))
                 node.stop()
         node.spawn()
+        self.wait_until_repaired(node)
+
+    def test_store_that_turns_out_to_be_ahead_of_the_running_log(self):
+        """As after a snapshot that storaged could not read at first."""
+        node = self.follower
+        node.stop()
+        wait_until_durable(self.leader, self.leader.put("later", "v"))
+        with frozen(self.leader.pid("raftd"), self.leader.pid("storaged"), self.third.pid("raftd")):
+            os.truncate(files.store_of(node), files.PAGE)
+            node.spawn().wait_until("it waits", lambda: "repairing" in readiness(node))
+            shutil.copy(files.store_of(self.leader), files.store_of(node))
+            node.wait_until("it gives up its log", lambda: "the log in raft/ ends at" in readiness(node))
         self.wait_until_repaired(node)
 
     def test_format_version_and_last_page_after_a_clean_stop(self):
