@@ -15,8 +15,12 @@ static bool follow_disk(struct pace *pace, const struct pace_facts *facts)
     if (facts->persisted_index != pace->persisted_index) {
         pace->persisted_index = facts->persisted_index;
         pace->last_sync_ms = pace->sync_ms;
-        pace->late_syncs_ms =
-            pace->sync_ms < facts->late_ms ? 0 : pace->late_syncs_ms + pace->sync_ms;
+        if (pace->sync_ms >= facts->late_ms)
+            pace->late_syncs_ms += pace->sync_ms;
+        else if (pace->sync_ms >= facts->late_ms / 2) /* barely in time is no recovery */
+            pace->late_syncs_ms -= MIN(pace->late_syncs_ms, pace->sync_ms / 2);
+        else
+            pace->late_syncs_ms = 0;
     }
     pace->sync_ms = facts->sync_ms;
     if (pace->sync_ms >= facts->late_ms)

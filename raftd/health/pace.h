@@ -26,7 +26,7 @@ struct pace_facts {
 struct pace {
     uint64_t updated_ms, persisted_index;
     uint64_t sync_ms, last_sync_ms;   /* of the sync in progress, and of the one before */
-    uint64_t late_syncs_ms;           /* the sum of those that have ended since one was in time */
+    uint64_t late_syncs_ms;           /* the sum of the late ones since one was fast */
     uint64_t late_until_ms;           /* without further syncs, they count until then */
     uint64_t target_index, target_ms; /* another member had applied this entry at this time */
     uint64_t punctual_ms;             /* when a target was last reached within `read_ms` */

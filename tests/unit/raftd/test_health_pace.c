@@ -124,6 +124,21 @@ START_TEST(test_node_gets_time_to_catch_up_after_a_slow_vote)
 }
 END_TEST
 
-UNIT_MAIN("pace", test_node_gets_time_to_catch_up_after_a_slow_vote,
+START_TEST(test_syncs_that_are_barely_in_time_do_not_hide_late_ones)
+{
+    begin(0);
+    for (unsigned i = 0; i < 10; i++) {
+        run(10, 900);
+        run(1, 2000);
+        ck_assert_uint_eq(ever, 0);
+    }
+    run(1, 900);
+    run(1, 2000);
+    ck_assert_uint_eq(ever, IS(disk_slow));
+}
+END_TEST
+
+UNIT_MAIN("pace", test_syncs_that_are_barely_in_time_do_not_hide_late_ones,
+          test_node_gets_time_to_catch_up_after_a_slow_vote,
           test_lasting_slowness_has_a_steady_verdict, test_separate_stalls_do_not_add_up,
           test_idle_disk_is_not_slow, test_lag_has_three_causes)
