@@ -138,7 +138,8 @@ static void spoil_log(enum log_place place, bool restarts)
     struct node *node = random_node();
     for (uint64_t until_us = now_us + RECOVERY_US; !damage_log(node, place); pause_us(10 * MS)) {
         REQUIRE(now_us < until_us, "n%u does not apply its log", node->number);
-        clients_pause_until_us = now_us + 100 * MS;
+        if (now_us / SECOND % 2) /* a log that a snapshot has just replaced needs writes first */
+            clients_pause_until_us = now_us + 100 * MS;
     }
     if (restarts)
         reboot(node, 1);
