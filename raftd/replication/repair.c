@@ -175,8 +175,11 @@ static void compact_damaged_log(struct repair *repair)
 {
     const struct log *log = consensus_log(repair->consensus);
     const char *damage = log ? log_damage(log) : NULL;
-    if (damage && !repair->is_compacting)
+    uint64_t now_ms = loop_now_ms(repair->loop);
+    if (damage && !repair->is_compacting && now_ms >= repair->same_until_ms)
         repair_record(damage);
+    if (repair->is_compacting)
+        repair->same_until_ms = now_ms + REPAIR_SAME_MS;
     if (!damage && repair->is_compacting)
         logger_info("repaired", "with=compaction");
     repair->is_compacting = damage != NULL;

@@ -30,6 +30,8 @@
 #define REPAIR_RETRY_MS 1000u
 /* The pause after the disk lacked space. Further attempts do not count as repairs. */
 #define REPAIR_SPACE_MS 5000u
+/* A scrub meets one read error in segment after segment. What follows so soon counts as the same repair. */
+#define REPAIR_SAME_MS 5000u
 #define REPAIR_RECHECK_MS_MAX 30000u
 
 /* The caller sets the first four members, and all others to zero. */
@@ -48,6 +50,7 @@ struct repair {
     bool lacks_space;              /* for the last snapshot */
     bool is_stopped;               /* by REPAIR_ATTEMPTS_MAX */
     bool is_compacting;            /* a damaged segment */
+    uint64_t same_until_ms;
 };
 
 /* Call at turn end, before the feed is flushed. Returns the conditions damaged and repairing. */

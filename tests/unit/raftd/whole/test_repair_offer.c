@@ -1,4 +1,4 @@
-/* Which snapshot a leader offers to a damaged member (invariant 27). */
+/* Which snapshot a leader offers to a damaged member (invariant 27), and how repairs are counted. */
 #include "tests/unit/raftd/whole/world.h"
 
 #include "proto/raft/snapshot.h"
@@ -45,4 +45,30 @@ START_TEST(test_snapshot_for_a_repair_contains_the_whole_log)
 }
 END_TEST
 
-UNIT_MAIN("repair_offer", test_snapshot_for_a_repair_contains_the_whole_log)
+static void lose_a_segment(void)
+{
+    struct log *log = consensus_log(raftd.consensus);
+    ck_assert_uint_eq(status_of(call_propose(1, 16)), PROTO_STATUS_OK);
+    log_note_damage(log, log_last_index(log), "a read error");
+    storaged.durable_index = storaged.applied_index;
+    for (unsigned steps = 0; log_damage(log) || raftd.repair.is_compacting; steps++) {
+        ck_assert_uint_lt(steps, 100000);
+        world_advance(STEP_MS);
+    }
+}
+
+START_TEST(test_segments_that_fail_together_are_one_repair)
+{
+    world_start(3);
+    lose_a_segment();
+    lose_a_segment();
+    ck_assert_uint_eq(repair_count(), 1);
+    world_advance(REPAIR_SAME_MS);
+    lose_a_segment();
+    ck_assert_uint_eq(repair_count(), 2);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("repair_offer", test_segments_that_fail_together_are_one_repair,
+          test_snapshot_for_a_repair_contains_the_whole_log)
