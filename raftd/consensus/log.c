@@ -60,6 +60,7 @@ int consensus_open_log(struct consensus *consensus, struct error *error)
         .previous_index = consensus->hard_state.compacted_index,
         .previous_term = consensus->hard_state.compacted_term,
         .applied_index = applied_file_read().index,
+        .version_min = &consensus->membership.version_min,
         .on_durable = on_durable,
         .on_disk_full = on_log_full,
         .on_failed = on_log_failed,

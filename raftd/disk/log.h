@@ -26,6 +26,8 @@ struct log_options {
     uint64_t previous_index, previous_term;
     uint64_t
         applied_index; /* storaged has applied this entry, so none up to it is torn; 0: unknown */
+    const uint16_t
+        *version_min; /* that the members need, for the form of new records; may be NULL */
     /* A batch is durable; this is its last entry. Called from the event loop. */
     void (*on_durable)(void *context, uint64_t index, uint64_t term);
     /* The disk has no space for another segment (log_is_disk_full). Called after each attempt; the

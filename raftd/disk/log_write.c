@@ -81,6 +81,8 @@ void log_append(struct log *log, uint64_t term, enum entry_kind kind, const void
         .term = term,
         .synced_index = log->durable_index,
         .previous_crc = segment->last_crc,
+        .states_padding =
+            log->options.version_min && *log->options.version_min >= RECORD_PADDING_SINCE,
         .data = data,
         .data_bytes = (uint32_t)data_bytes,
     };

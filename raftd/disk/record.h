@@ -5,7 +5,8 @@
  * 4      4    CRC-32C of everything from offset 8 to the end of the record
  * 8      4    CRC of the previous record, or of the segment's header for its first record
  * 12     1    kind (enum entry_kind)
- * 13     3    zero
+ * 13     1    zero, or 1 + the length of the padding, because the CRC does not cover offset 0
+ * 14     2    zero
  * 16     8    index
  * 24     8    term
  * 32     8    synced index: entries up to this one were durable when the record was written
@@ -29,6 +30,7 @@
 
 #define RECORD_HEADER_BYTES 40u
 #define RECORD_DATA_BYTES_MAX (LIMIT_VALUE_BYTES_CAP + 8192u) /* the longest command */
+#define RECORD_PADDING_SINCE 10u /* the MESSAGES_VERSION from which records state it */
 #define RECORD_SEAL_INDEX UINT64_MAX
 
 struct record {
@@ -40,6 +42,7 @@ struct record {
     uint32_t crc;
     const uint8_t *data;
     uint32_t data_bytes;
+    bool states_padding; /* at offset 13 */
 };
 
 static inline uint64_t record_bytes_of(uint32_t data_bytes)

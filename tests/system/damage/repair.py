@@ -305,6 +305,15 @@ class Log(Three):
             node.wait_until("it gives up its log", lambda: "the log in raft/ ends at" in readiness(node))
         self.wait_until_repaired(node)
 
+    def test_length_of_a_record(self):
+        node, path = self.follower, files.segments_of(self.follower)[0]
+        node.stop()
+        data = path.read_bytes()
+        at = max(at for at in files.offsets_of_records(data) if data[at] % 8)
+        files.overwrite(path, at, bytes([data[at] + 1]))
+        node.spawn()
+        self.wait_until_repaired(node)
+
     def test_format_version_and_last_page_after_a_clean_stop(self):
         node = self.follower
         for count, (offset, content) in enumerate([(8, b"\3"), (64, bytes(files.PAGE - 64))], 1):

@@ -43,6 +43,12 @@ START_TEST(test_files_of_the_log_never_change)
     expect("a record", encoded.bytes, encoded.length,
            "04000000a1e6d51106000000010000000400000000000000050000000000000003000000000000006461746"
            "100000000");
+    encoded.length = 0;
+    record.states_padding = true;
+    (void)record_encode(&encoded, &record, header.crc);
+    expect("a record since 0.7", encoded.bytes, encoded.length,
+           "040000000e2809b706000000010500000400000000000000050000000000000003000000000000006461746"
+           "100000000");
     buffer_free(&encoded);
 }
 END_TEST

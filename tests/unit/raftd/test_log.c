@@ -1,6 +1,8 @@
 #include "tests/unit/power.h"
 #include "tests/unit/raftd/log_harness.h"
 
+#include "common/crc32c.h"
+
 START_TEST(test_log_entries_are_read_back_from_memory_and_after_reopen)
 {
     enter_folder();
@@ -304,6 +306,29 @@ START_TEST(test_log_last_record_is_not_torn_if_it_was_applied_or_sealed)
 }
 END_TEST
 
+START_TEST(test_log_record_notices_each_flipped_bit)
+{
+    struct record record = {.kind = ENTRY_COMMAND,
+                            .index = 1,
+                            .data = (uint8_t[16]){0},
+                            .states_padding = true},
+                  found;
+    for (; record.data_bytes <= 16; record.data_bytes++) {
+        struct buffer bytes = {0};
+        (void)record_encode(&bytes, &record, 7);
+        for (size_t bit = 0; bit < 8 * bytes.length; bit++) {
+            bytes.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+            ck_assert_int_eq(record_decode(bytes.bytes, bytes.length, 7, &found), RECORD_NONE);
+            bytes.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        }
+        bytes.bytes[13] = 0; /* as earlier releases write it */
+        wire_store_u32(bytes.bytes + 4, crc32c(7, bytes.bytes + 8, bytes.length - 8));
+        ck_assert_int_eq(record_decode(bytes.bytes, bytes.length, 7, &found), 0);
+        buffer_free(&bytes);
+    }
+}
+END_TEST
+
 /* A damaged byte is reported with file and offset, and nothing is changed. In the last batch, it
  * may look like a torn tail. The log never returns wrong data. */
 START_TEST(test_log_damaged_byte_is_never_returned)
@@ -574,7 +599,7 @@ UNIT_MAIN("log", test_log_entries_are_read_back_from_memory_and_after_reopen,
           test_log_truncates_the_largest_record_in_an_empty_segment,
           test_log_compacts_the_largest_record_in_an_empty_segment, test_log_torn_tail_is_removed,
           test_log_last_record_is_not_torn_if_it_was_applied_or_sealed,
-          test_log_damaged_byte_is_never_returned,
+          test_log_record_notices_each_flipped_bit, test_log_damaged_byte_is_never_returned,
           test_log_value_that_looks_like_records_is_ignored, test_log_truncated_file_is_refused,
           test_log_impossible_numbers_are_refused,
           test_log_entries_after_a_failed_sync_are_written_again FAULT_TESTS)
