@@ -15,7 +15,7 @@ import unittest
 import files
 from salvaged import Salvaged, values_in
 from support.lib.cluster import Cluster
-from support.lib.http_client import request
+from support.lib.http_client import bearer, request
 from support.lib.node import Node, output_of
 from support.lib.pki import Pki
 from support.lib.testing import run_tests
@@ -105,6 +105,17 @@ class Alone(unittest.TestCase):
             (node.folder / "keys").write_text(other.shell("export", "k/"))
         node.start().shell("import", "--if-absent", node.folder / "keys")
         self.assertEqual(values_in(node.shell("export")), VALUES | {"z": "only in the log"})
+
+    def test_restart_after_the_error_has_passed(self):
+        node = self.node
+        node.stop()
+        intact = files.store_of(node).read_bytes()
+        self.assertTrue(files.flip_text(files.store_of(node), b"value of 100"))
+        self.assertGreaterEqual(request(node.start().http, "PUT /kv/k/100", body="new")[0], 500)
+        node.stop()
+        for number in files.pages_by_kind(intact)["keys"]:
+            files.write_to_disk(files.store_of(node), number, files.page_of(intact, number))
+        self.assertEqual(node.start().get("k/100"), "new")
 
     def test_branch_costs_no_key(self):
         rebuild_from_backup(self.node)
@@ -207,6 +218,9 @@ class Alone(unittest.TestCase):
         self.node.shell("token", "create", "old", "--all")
         self.check_lost_credentials()
         token = self.node.shell("token", "create", "new", "--all")
+        self.node.v3("auth/user/add", bearer(token), name="root", password="secret")
+        self.node.v3("auth/user/grant", bearer(token), user="root", role="root")
+        self.node.v3("auth/enable", bearer(token))
         self.node.shell("token", "delete", "salvage")
         self.assertEqual([request(self.node.http, "GET /kv/first", each)[0] for each in (None, token)], [401, 200])
 
