@@ -18,6 +18,7 @@
 #include "proto/contracts/revisions.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -247,6 +248,27 @@ static int check_place(const struct config *config, struct error *error)
     return 0;
 }
 
+/* data_dir may not exist yet, so its nearest existing parent decides. */
+static int check_outside(const struct config *config, const char *path, struct error *error)
+{
+    char source[LIMIT_PATH_BYTES_MAX], *target = strdupa(config->data_dir);
+    if (!find_data_dir(path, source))
+        snprintf(source, sizeof(source), "%s", path);
+    while (!file_is_present(target) && strlen(target) > 1)
+        target = dirname(target);
+    char *real = realpath(file_is_present(target) ? target : ".", NULL);
+    size_t length = strlen(source);
+    bool is_inside =
+        real && !strncmp(real, source, length) && (!real[length] || real[length] == '/');
+    free(real);
+    if (!is_inside || !staging_has_data_in(source))
+        return 0;
+    return error_set(error, -EEXIST,
+                     "this would write into %s: nothing was changed. Move the directory away, or "
+                     "choose another data_dir",
+                     source);
+}
+
 static void print_restored(const struct restored *restored, unsigned long long revision)
 {
     struct moment at;
@@ -265,6 +287,8 @@ static int restore(const struct config *config, const char *path)
     struct restored restored = {.time = ""};
     struct error error = {""};
     int code = check_place(config, &error);
+    if (!code && is_salvage)
+        code = check_outside(config, path, &error);
     if (!code && !if_new)
         code = check_seeds(config, &error);
     if (!code)

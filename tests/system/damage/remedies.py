@@ -13,7 +13,7 @@ import sys
 import unittest
 
 import files
-from salvaged import Salvaged, values_in
+from salvaged import Salvaged, fingerprint, values_in
 from support.lib.cluster import Cluster
 from support.lib.http_client import bearer, request
 from support.lib.node import Node, output_of
@@ -245,7 +245,10 @@ class Alone(unittest.TestCase):
             self.assertTrue(done.returncode and text in done.stdout and not files.store_of(target).exists(), done)
         self.assertNotEqual(target.spawn().child.wait(PATIENCE_S), 0)
         node.stop()
-        self.assertIn("Move the directory away", launch(node, "restore", "--salvage", node.data).stdout)
+        before = fingerprint(node.data)
+        for inside in node, Node(BUILD, name="new", folder=node.data / "raft"):
+            self.assertIn("Move the directory away", launch(inside, "restore", "--salvage", node.data).stdout)
+        self.assertEqual(fingerprint(node.data), before)
         self.assertIn("No key is lost", launch(target, "restore", "--salvage", files.store_of(node)).stdout)
 
 
