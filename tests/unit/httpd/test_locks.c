@@ -310,9 +310,11 @@ START_TEST(test_locks_that_are_free_are_not_given_to_disconnected_clients)
     while (!fixture.last_command.length)
         loop_turn(fixture.front.loop, 1);
     shutdown(fd, SHUT_WR);
-    for (char byte; !wait_calls; fixture_turn(&fixture, 1))
+    /* If the end of the connection and the result arrive in one turn, the lease ends without a wait. */
+    for (char byte; !wait_calls && fixture.last_type != PROTO_LEASE; fixture_turn(&fixture, 1))
         ck_assert_msg(recv(fd, &byte, 1, 0) <= 0, "the client gets the lock");
-    answer_wait();
+    if (wait_calls)
+        answer_wait();
     expect_end(LEASE_END);
     close(fd);
     fixture_close(&fixture);
