@@ -14,6 +14,7 @@
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/founder.h"
 #include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/invocation.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"
 #include "deploy/admin/node/staging.h"
@@ -201,6 +202,18 @@ static int check(const struct findings *findings, struct error *error)
         findings->stored, findings->last);
 }
 
+/* To recover a copy takes no member from the cluster, and raftd looks for rivals if it is started. A
+ * copy may lack the record of the last start, or on another machine the file that it names. */
+static bool is_copy(const struct config *config)
+{
+    static struct config last; /* large */
+    struct error ignored;
+    int code = invocation_load(&last, &ignored);
+    if (code == -ENOENT && last.node_id[0]) /* that start was in another directory */
+        return true;
+    return code && !last.file[0] && config->naming == NAMED_BY_FLAG;
+}
+
 /* Asks the members that the node knew, and its seeds. `directory_fd` is the working directory of the
  * operator, from which the paths of the configuration begin. */
 static int check_others(const struct config *config, struct findings *findings, int directory_fd,
@@ -246,7 +259,7 @@ int recover_run(const struct config *config, int words_count, char **words)
         return fail_with(code, &error);
     print_findings(config, &findings);
     (void)fflush(stdout);
-    code = is_forced ? 0 : check_others(config, &findings, directory_fd, &error);
+    code = is_forced || is_copy(config) ? 0 : check_others(config, &findings, directory_fd, &error);
     if (code)
         return fail_with(code, &error);
     print_losses(config, &findings);

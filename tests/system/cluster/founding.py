@@ -190,6 +190,37 @@ class Recover(Case):
         c.settings["seeds"] = [a.url]
         self.assertTrue(takes_writes(c.start()))
 
+    def test_on_a_copy(self) -> None:
+        a, _, c = self.form(3)
+        c.wait_until("it has the key", lambda: c.admin_get("/kv/live?stale=true") == "yes")
+        c.stop()
+        by_flags, by_file, bare, abroad, link = (self.cluster.folder / f"copy{number}" for number in range(5))
+        for copy in by_flags, by_file, bare, abroad:
+            self.succeeds(run("cp", "-a", c.data, copy))
+        (bare / ".invocation").unlink()  # as after cp data/*
+        link.symlink_to(c.data)
+        recover = LAUNCH, "recover", "--yes", f"--node-id={c.name}"
+        for original in c.data, link:
+            self.refuses(run(*recover, f"--data-dir={original}"), "has a quorum")
+        c.config.unlink()
+        self.succeeds(run(*recover, f"--data-dir={abroad}"))
+
+        self.heal(c)
+        for copy in by_flags, bare:
+            self.succeeds(run(*recover, f"--data-dir={copy}"))
+        file = self.cluster.folder / "copy.yaml"
+        file.write_text(f"data_dir: {by_file}\n")
+        self.succeeds(run(*recover, f"--config={file}"))
+
+        side = Node(BUILD, name=c.name, has_etcd=False, http_processes=1)
+        self.addCleanup(side.close)
+        self.succeeds(run("mv", "-T", by_file, side.data))
+        self.assertEqual(side.start().shell("get", "live"), "yes")
+        wipe(c)
+        by_flags.rename(c.data)
+        self.expect_yield(c.spawn(), "seed_is_rival", "still_a_member")
+        a.shell("put", "live", "still")
+
     def test_on_several_survivors(self) -> None:
         a, b, c = nodes = self.form(3)
         stop_all(nodes)
