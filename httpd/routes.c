@@ -25,8 +25,9 @@ static const char *const read_parameters[] = {
     "key",       "stale",  "at",     "versions", "prefix",    "start",
     "end",       "limit",  "after",  "reverse",  "keys_only", "count_only",
     "delimiter", "search", "leases", "lease",    NULL};
-static const char *const usage_parameters[] = {"prefix", "delimiter", "colons", "depth", "limit",
-                                               "at",     "since",     "stale",  NULL};
+static const char *const usage_parameters[] = {"prefix", "delimiter", "colons", "keep_folders",
+                                               "depth",  "limit",     "at",     "since",
+                                               "stale",  NULL};
 static const char *const put_parameters[] = {"key", "value", "ttl", "lease", NULL};
 static const char *const delete_parameters[] = {"key", "prefix", "start", "end", NULL};
 static const char *const key_parameter[] = {"key", NULL};

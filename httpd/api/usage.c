@@ -34,6 +34,8 @@ int usage_read_query(const struct uri *uri, struct kv_read *read, struct problem
     if (!status)
         status = range_read_flag(uri, "colons", &usage.with_colons, problem);
     if (!status)
+        status = range_read_flag(uri, "keep_folders", &usage.keeps_folders, problem);
+    if (!status)
         status = range_read_page(uri, read->range, problem);
     if (status)
         return status;

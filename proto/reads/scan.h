@@ -48,8 +48,9 @@ struct scan_entry {
 struct scan_usage {
     uint16_t depth; /* levels of folders; 0: the scan returns keys */
     uint16_t rows_max;
-    bool is_growth;   /* compare the current state with that of `at` */
-    bool with_colons; /* a colon also ends the name of a folder */
+    bool is_growth;     /* compare the current state with that of `at` */
+    bool with_colons;   /* a colon also ends the name of a folder */
+    bool keeps_folders; /* colons hide none of the folders that the scan has without them */
     /* Blobs: only keys with one of these prefixes count. Empty: all keys of the range do. */
     const uint8_t *prefixes;
     size_t prefixes_bytes;

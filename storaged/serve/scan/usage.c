@@ -22,9 +22,12 @@
 
 /* A folder that contains the current key. */
 struct level {
-    size_t length; /* of its name */
+    size_t length;       /* of its name */
+    unsigned delimiters; /* in its name, after the prefix */
+    bool has_own_key;    /* one that is in no subfolder */
     struct usage_sum sum, last_subfolder;
-    struct author_tally authors; /* only with `is_growth` */
+    struct usage_sum last_delimited; /* the last subfolder if colons did not count */
+    struct author_tally authors;     /* only with `is_growth` */
 };
 
 struct row {
@@ -37,13 +40,13 @@ struct row {
 
 struct usage {
     struct scan_usage wanted;
-    struct buffer prefixes;                         /* a copy of those in `wanted` */
-    struct bytes prefix;                            /* the one that an earlier key had */
-    unsigned cost;                                  /* of this step */
-    unsigned depth;                                 /* the index of the innermost level */
-    struct level levels[LIMIT_USAGE_DEPTH_MAX + 1]; /* the first is the whole range */
-    uint8_t path[LIMIT_STORED_KEY_BYTES_MAX];       /* the name of the innermost level */
-    uint64_t offered;                               /* rows, also those that were too small */
+    struct buffer prefixes;                             /* a copy of those in `wanted` */
+    struct bytes prefix;                                /* the one that an earlier key had */
+    unsigned cost;                                      /* of this step */
+    unsigned depth;                                     /* the index of the innermost level */
+    struct level levels[2 * LIMIT_USAGE_DEPTH_MAX + 1]; /* the first is the whole range */
+    uint8_t path[LIMIT_STORED_KEY_BYTES_MAX];           /* the name of the innermost level */
+    uint64_t offered;                                   /* rows, also those that were too small */
     struct author_hashes hashes;
     unsigned rows_count;
     struct row *rows[LIMIT_USAGE_ROWS_MAX]; /* the largest first */
@@ -123,11 +126,25 @@ static struct bytes innermost_name(const struct usage *usage)
     return (struct bytes){usage->path, usage->levels[usage->depth].length};
 }
 
-/* A folder with nothing but one subfolder would only repeat its row. */
+/* A folder with nothing but one subfolder would only repeat its row. With `keeps_folders`, there are
+ * the rows with colons and those without. But the rows of a single level should not overlap, so there
+ * "tenant:" gives way to "tenant:a/" and "tenant:b/". */
+static bool has_row(const struct usage *usage, const struct level *level, bool is_delimited)
+{
+    if (usage->wanted.keeps_folders && is_delimited &&
+        memcmp(&level->sum, &level->last_delimited, sizeof(level->sum)) != 0)
+        return true;
+    if (usage->depth == usage->wanted.depth)
+        return usage->depth > 1 || level->has_own_key;
+    return usage->depth < usage->wanted.depth &&
+           memcmp(&level->sum, &level->last_subfolder, sizeof(level->sum)) != 0;
+}
+
 static void leave_folder(struct usage *usage)
 {
     const struct level *level = &usage->levels[usage->depth];
-    if (memcmp(&level->sum, &level->last_subfolder, sizeof(level->sum)) != 0)
+    bool is_delimited = level->delimiters > level[-1].delimiters;
+    if (has_row(usage, level, is_delimited))
         offer(usage, &(struct row){.sum = level->sum,
                                    .author = author_tally_winner(&level->authors),
                                    .is_folder = true,
@@ -136,29 +153,28 @@ static void leave_folder(struct usage *usage)
     add_sum(&parent->sum, &level->sum);
     author_tally_merge(&parent->authors, &level->authors);
     parent->last_subfolder = level->sum;
+    parent->last_delimited = is_delimited ? level->sum : level->last_delimited;
     usage->cost += FOLDER_COST;
-}
-
-/* The length of the folder of this key that is directly in the innermost one; 0: there is none. */
-static size_t subfolder_bytes(const struct usage *usage, const struct range *range,
-                              struct bytes key)
-{
-    size_t from = usage->levels[usage->depth].length;
-    size_t length = range_folder_bytes_from(range, key, from), end = length ? length : key.length;
-    const uint8_t *colon =
-        usage->wanted.with_colons && from < end ? memchr(key.bytes + from, ':', end - from) : NULL;
-    return colon ? (size_t)(colon - key.bytes) + 1 : length;
 }
 
 static void enter_folders(struct usage *usage, const struct range *range, struct bytes key)
 {
-    while (usage->depth < usage->wanted.depth) {
-        size_t length = subfolder_bytes(usage, range, key);
+    const struct scan_usage *wanted = &usage->wanted;
+    struct level *level = &usage->levels[usage->depth];
+    while ((wanted->keeps_folders ? level->delimiters : usage->depth) < wanted->depth) {
+        size_t from = level->length, delimited = range_folder_bytes_from(range, key, from);
+        size_t end = delimited ? delimited : key.length;
+        bool with_colons = wanted->with_colons && usage->depth < wanted->depth && from < end;
+        const uint8_t *colon = with_colons ? memchr(key.bytes + from, ':', end - from) : NULL;
+        size_t length = colon ? (size_t)(colon - key.bytes) + 1 : delimited;
         if (!length)
-            return;
+            break;
         memcpy(usage->path, key.bytes, length);
-        usage->levels[++usage->depth] = (struct level){.length = length};
+        unsigned delimiters = level->delimiters + (length == delimited);
+        level = &usage->levels[++usage->depth];
+        *level = (struct level){.length = length, .delimiters = delimiters};
     }
+    level->has_own_key = true;
 }
 
 /* The growth of a key counts for one author. */

@@ -7,6 +7,7 @@ TenMillion takes minutes, and prints its measurements.
 """
 import base64
 import collections
+import itertools
 import json
 import os
 import pty
@@ -130,9 +131,33 @@ class Sums(Case):
         self.write({b"cache:user:%d" % number: b"v" * 600 for number in range(2000)})
         self.write({b"config/%d" % number: b"v" * 100 for number in range(20)} | {b"a/b:c/1": b"", b"a/b:c/2": b""})
         self.assertEqual(rows(), [["cache:user:", "2000"], ["config/", "20"], ["a/b:c/", "2"]])
-        self.assertEqual(rows("a/", "--depth=1")[0], ["a/b:", "2"])
+        self.assertEqual(rows("a/", "--depth=1")[0], ["a/b:c/", "2"])
         self.assertEqual(rows("--delimiter=/")[0], ["config/", "20"])
         self.assertEqual(self.usage()[0][0]["folder"], "config/")
+
+    def du(self, *words):
+        return parse(self.node.shell("du", "--json", "--limit=1000", *words))
+
+    def test_one_level_keeps_folders_with_colons_apart(self):
+        self.write({key: b"" for key in (b"tenant:a/x", b"tenant:a/y", b"tenant:b/x", b"cache:1", b"cache:2")})
+        self.assertEqual({row["folder"]: row["keys"] for row in self.du("--depth=1")[:-1]},
+                         {"tenant:a/": 2, "tenant:b/": 1, "cache:": 2})
+        self.assertEqual([row["folder"] for row in self.usage(colons="true", depth=1)[0]], ["tenant:", "cache:"])
+
+    def test_du_has_the_folders_with_colons_and_those_without(self):
+        dice = random.Random(SEED)
+        keys = {"".join(dice.choices("ab:/", k=dice.randint(1, 9))) for _ in range(200)} | {"c:" * 20 + "d/" * 20}
+        self.write({key.encode(): b"v" * dice.randrange(99) for key in keys})
+        for prefix, depth in itertools.product(["", "a", "b:", "/"], [1, 2, 3, 16]):
+            query = dict(prefix=prefix, depth=depth, limit=1000)
+            wanted, total = self.usage(colons="true", **query)
+            if depth == 1:
+                loose = [key for key in keys if "/" not in key[len(prefix):]]
+                wanted = [row for row in wanted if "key" in row or any(key.startswith(row["folder"]) for key in loose)]
+            wanted += [row for row in self.usage(**query)[0] if "folder" in row and row not in wanted]
+            *rows, last = self.du(prefix, f"--depth={depth}")
+            self.assertCountEqual(rows, wanted, f"CONURE_SEED={SEED} {query}")
+            self.assertEqual((last["total"], last["other"]), (total["total"], {"keys": 0, "bytes": 0}))
 
     def test_random_keys_agree_with_an_export(self):
         dice = random.Random(SEED)
@@ -281,6 +306,7 @@ class OlderStoraged(Case):
         self.check(now, None, prefix=b"none")
         self.check(old, None, at=revision)
         self.check(now, old, since=revision)
+        self.assertIn("a/ ", self.node.shell("du"))
 
 
 class TenMillion(Case):
