@@ -21,7 +21,7 @@ const struct config_key config_keys[] = {
      "permanent name of this node, unique in the cluster"},
     {"data_dir", SCOPE_NODE, KIND_PATH, AT(data_dir), "./data", 0, 0,
      "data directory of this node"},
-    {"raft_addr", SCOPE_START, KIND_ADDRESS, AT(raft_address), "127.0.0.1:7001", 0, 0,
+    {"raft_addr", SCOPE_RAFTD, KIND_ADDRESS, AT(raft_address), "127.0.0.1:7001", 0, 0,
      "listen address for peers"},
     {"http_addr", SCOPE_NODE, KIND_ADDRESS, AT(http_address), ":8081", 0, 0,
      "listen address of the HTTP API"},
@@ -58,7 +58,7 @@ const struct config_key config_keys[] = {
     {"audit", SCOPE_FRONTS, KIND_AUDIT, AT(audits_writes), "changes", 0, 0,
      "changes: log membership changes, token changes and denied requests; writes: also every "
      "written key"},
-    {"bootstrap", SCOPE_START, KIND_BOOL, AT(bootstrap), "true", 0, 0,
+    {"bootstrap", SCOPE_RAFTD, KIND_BOOL, AT(bootstrap), "true", 0, 0,
      "create a cluster if the node does not belong to one"},
     {"bootstrap_quorum", SCOPE_RAFTD, KIND_QUORUM, AT(bootstrap_needs_all), "majority", 0, 0,
      "seeds that must confirm that they are empty before a cluster is created: majority or all"},
@@ -66,7 +66,7 @@ const struct config_key config_keys[] = {
      "timeout of a linearizable read, which then fails with 503"},
     {"seeds", SCOPE_FRONTS, KIND_URLS, AT(seeds), NULL, 0, 0,
      "HTTP URLs for bootstrap and discovery, the same on all new nodes"},
-    {"members_file", SCOPE_START, KIND_FILE, AT(members_file), NULL, 0, 0,
+    {"members_file", SCOPE_RAFTD, KIND_FILE, AT(members_file), NULL, 0, 0,
      "node ids that should be members, one per line; the cluster follows its changes"},
     {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
      "additional host names that clients use for this node"},
@@ -526,6 +526,8 @@ int config_load(struct config *config, const struct config_program *program, int
         code = config_read_yaml(config, reader.config_path, error);
     if (reader.config_path && !realpath(reader.config_path, config->file))
         config->file[0] = '\0';
+    else if (reader.config_path)
+        snprintf(config->file_as_named, sizeof(config->file_as_named), "%s", reader.config_path);
     if (!code)
         code = environment_read(config, error);
     if (!code)

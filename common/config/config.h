@@ -29,7 +29,8 @@ enum config_naming {
 
 struct config {
     enum config_naming naming;
-    char file[PATH_MAX]; /* the absolute path of the YAML file; empty: none, or a pipe */
+    char file[PATH_MAX];          /* the absolute path of the YAML file; empty: none, or a pipe */
+    char file_as_named[PATH_MAX]; /* the same with its links, whose targets may change */
     char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];
     char data_dir[LIMIT_PATH_BYTES_MAX];
     struct config_address raft_address;
@@ -110,7 +111,7 @@ int config_load(struct config *config, const struct config_program *program, int
 bool config_takes_next(const struct config_program *program, const char *argument);
 
 /* What must be restarted so that a change of a key takes effect. FRONTS are the daemons that serve
- * clients. START is the node, too, but new front ends fit the other daemons even before that. */
+ * clients. START concerns the supervisor, so the restart of a daemon does not apply it. */
 enum config_scope {
     SCOPE_NODE,
     SCOPE_START,

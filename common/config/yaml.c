@@ -3,9 +3,11 @@
  * configuration after an error. */
 #include "common/config/places.h"
 #include "common/config/value.h"
+#include "common/process/inherit.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <yaml.h>
 
@@ -185,10 +187,12 @@ static int yaml_read_document(struct yaml_source *source)
     return code;
 }
 
-int config_read_file(const struct config_reader *reader, const char *path, struct error *error)
+/* `text` replaces the content of the file, unless it is NULL or empty. */
+static int yaml_read(const struct config_reader *reader, const char *path, char *text,
+                     struct error *error)
 {
     struct yaml_source source = {.path = path, .reader = reader, .error = error};
-    FILE *file = fopen(path, "re");
+    FILE *file = text && text[0] ? fmemopen(text, strlen(text), "r") : fopen(path, "re");
     if (!file && errno == EACCES)
         return error_set(error, -EACCES,
                          "cannot read configuration file %s: Permission denied; give it to the "
@@ -209,6 +213,11 @@ int config_read_file(const struct config_reader *reader, const char *path, struc
     yaml_parser_delete(&source.parser);
     (void)fclose(file);
     return code;
+}
+
+int config_read_file(const struct config_reader *reader, const char *path, struct error *error)
+{
+    return yaml_read(reader, path, NULL, error);
 }
 
 /* ---- the configuration of a node ---- */
@@ -240,5 +249,6 @@ static int node_take(void *context, const struct config_key *key, const char *te
 int config_read_yaml(struct config *config, const char *path, struct error *error)
 {
     struct node_file file = {config, path};
-    return config_read_file(&(struct config_reader){config_keys, node_take, &file}, path, error);
+    return yaml_read(&(struct config_reader){config_keys, node_take, &file}, path,
+                     getenv(INHERIT_CONFIG_VARIABLE), error);
 }

@@ -50,7 +50,7 @@ static const struct command {
     {"restart", "DAEMON", client_run_for_daemon, &client_program,
      "stop one daemon, and start it again"},
     {"reload", "", client_run, &client_program,
-     "apply a changed configuration, and name what needs a restart"},
+     "apply a changed configuration, by restarting the daemons that need it"},
     {"ready", "[URL]", ready_run, &ready_program,
      "exit with 0 if this node, or the one at URL, can serve clients"},
     {"doctor", "", doctor_run, &doctor_program,

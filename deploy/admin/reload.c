@@ -4,6 +4,7 @@
 #include "deploy/admin/reload.h"
 
 #include "common/buffer.h"
+#include "common/config/token_text.h"
 #include "common/config/value.h"
 #include "common/crc32c.h"
 #include "common/datadir.h"
@@ -18,6 +19,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -28,6 +30,9 @@ static struct setting {
     char name[60]; /* empty: the slot is free */
     uint32_t checksum;
 } settings[LAUNCH_SETTINGS_MAX];
+
+/* The supervisor of release 0.6 reloads only the front ends, and cannot change their number. */
+static bool reloads_all;
 
 static struct setting *setting_of(const struct config_key *key)
 {
@@ -65,19 +70,32 @@ static enum config_scope scope_of(const struct config *config, const struct conf
     if (key->kind == KIND_URLS &&
         (!config->seeds_count || setting_of(key)->checksum == checksum_of(&none, key)))
         return SCOPE_START;
-    return key->scope;
+    return reloads_all && key->scope == SCOPE_START ? SCOPE_FRONTS : key->scope;
 }
 
-/* The old front ends stop first, so new ones that cannot start would leave the node without any. */
-static int check_new_fronts(const struct config *config, struct error *error)
+/* Whether the daemons with this scope must be replaced. The front ends also read two keys of raftd. */
+static bool is_outdated(const struct config *config, enum config_scope scope)
 {
-    for (const struct config_key *key = config_keys; key->name; key++)
-        if (scope_of(config, key) == SCOPE_FRONTS && is_changed(config, key)) {
-            int code = certificate_open(config, error);
-            certificate_close();
-            return code ? code : capacity_check(config, error);
-        }
-    return 0;
+    for (const struct config_key *key = config_keys; key->name; key++) {
+        bool is_shared = key->offset == offsetof(struct config, election_timeout_ms) ||
+                         key->offset == offsetof(struct config, bootstrap_needs_all);
+        if (is_changed(config, key) &&
+            (scope_of(config, key) == scope || (is_shared && scope == SCOPE_FRONTS)))
+            return true;
+    }
+    return false;
+}
+
+/* The old daemons stop first, so new ones that cannot start would interrupt the node. */
+static int check_new_daemons(const struct config *config, struct error *error)
+{
+    int code = is_outdated(config, SCOPE_RAFTD) ? start_check_files(config, error) : 0;
+    if (code || !is_outdated(config, SCOPE_FRONTS))
+        return code;
+    code = token_text_check(config->initial_token_file, error);
+    code = code ? code : certificate_open(config, error);
+    certificate_close();
+    return code ? code : capacity_check(config, error);
 }
 
 /* httpd only shows the seeds. raftd, which uses them, gets them in a file. */
@@ -97,7 +115,7 @@ static int pass_seeds(const struct config *config, struct error *error)
 }
 
 /* Remembers the values of the keys with this scope. If any has changed, appends their names and
- * `advice` to the message, as in "; history: restart storaged", and returns true. */
+ * `advice` to the message, as in "; history: applied", and returns true. */
 static bool take_changes(const struct config *config, enum config_scope scope, const char *advice,
                          struct buffer *message)
 {
@@ -151,17 +169,25 @@ int reload_run(const struct config *unused, int words_count, char **words)
     struct error error = {""};
     struct buffer message = {0};
     bool replaces_fronts = false, is_complete = false;
+    unsigned counts[KINDS_COUNT];
     (void)unused;
+    reloads_all = getenv(INHERIT_CONFIG_VARIABLE);
     int code = load(&config, words_count, words, &error);
     bool is_blocked = !code && take_changes(&config, SCOPE_NODE, BLOCKED_ADVICE, &message);
     if (!code && !is_blocked)
-        code = check_new_fronts(&config, &error);
+        code = check_new_daemons(&config, &error);
     if (!code && !is_blocked)
         code = pass_seeds(&config, &error);
     if (code) {
         buffer_printf(&message, "nothing was changed: %s", error.text);
     } else if (!is_blocked) {
+        for (unsigned i = 0; i < KINDS_COUNT; i++)
+            counts[i] = is_outdated(&config, kinds[i].scope) ? kinds_wanted(&kinds[i], &config) : 0;
         replaces_fronts = take_changes(&config, SCOPE_FRONTS, "applied", &message);
+        if (reloads_all) {
+            (void)take_changes(&config, SCOPE_STORAGED, "applied", &message);
+            (void)take_changes(&config, SCOPE_RAFTD, "applied", &message);
+        }
         is_complete = !needs_restart(&config);
         (void)save(inherit_shared_fd()); /* without the following changes, which are not applied */
         (void)take_changes(&config, SCOPE_STORAGED, "apply it with conure-launch restart storaged",
@@ -172,8 +198,11 @@ int reload_run(const struct config *unused, int words_count, char **words)
     }
     if (!message.length)
         buffer_printf(&message, "the configuration has not changed");
-    const char *result = replaces_fronts ? "restart" : is_complete ? "done" : "failed";
-    printf("%s %.*s", result, (int)message.length, (const char *)message.bytes);
+    if (reloads_all && is_complete)
+        printf(PLAN_RUN_FORMAT, counts[0], counts[1], counts[2], counts[3]);
+    else
+        printf("%s", replaces_fronts ? "restart" : is_complete ? "done" : "failed");
+    printf(" %.*s", (int)message.length, (const char *)message.bytes);
     buffer_free(&message);
     return is_complete ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
 }

@@ -1,8 +1,6 @@
-/* `conure-launch reload` and SIGHUP: reads the configuration again. Settings that only the front ends
- * use are applied by replacing these, which fails no request. For the others, the response names what
- * must be restarted, and the command fails, so that `reload || restart` applies the file. If the
- * front ends share a changed setting with other daemons, nothing is applied, because a new httpd
- * would not fit these.
+/* `conure-launch reload` and SIGHUP: reads the configuration again, and tells the supervisor which
+ * daemons to replace. If all daemons must agree on a changed setting, nothing is applied, and the
+ * command fails, so that `reload || restart` applies the file.
  *
  * The supervisor runs these commands (deploy/launch/plan.h), so they see the flags, variables and
  * working directory with which the node was started. */

@@ -163,6 +163,7 @@ void start_describe(const struct config *config, const int fds[KINDS_COUNT], str
              address);
     snprintf(plan->status_fields, sizeof(plan->status_fields), "\"node_id\":\"%s\"",
              config->node_id);
+    snprintf(plan->config_path, sizeof(plan->config_path), "%s", config->file_as_named);
     plan->heartbeat_ms = config->heartbeat_interval_ms;
     for (unsigned i = 0; i < KINDS_COUNT; i++) {
         const struct kind *kind = &kinds[i];

@@ -1,6 +1,9 @@
 /* start, stop and restart get their response when the daemon has reached the requested state or
  * cannot reach it soon. If a daemon exits while it is starting, the command fails, although the
- * supervisor will try again. If the caller disconnects, the command continues. */
+ * supervisor will try again. If the caller disconnects, the command continues.
+ *
+ * A reload restarts storaged, raftd and the front ends one after the other, as far as their settings
+ * have changed. If one of them does not start, the previous configuration is loaded in the same way. */
 #include "deploy/launch/control.h"
 
 #include "common/datadir.h"
@@ -15,6 +18,11 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+static unsigned bit_of(const struct node *node, const struct service *service)
+{
+    return 1u << (service->kind - node->plan->kinds);
+}
 
 /* ---- responses ---- */
 
@@ -53,7 +61,7 @@ static void respond_if_finished(struct control_call *call, bool is_late)
     for (unsigned i = 0; i < node->services_count; i++) {
         const struct service *service = &node->services[i];
         enum state state = service->state;
-        if (!(call->awaited >> (service->kind - node->plan->kinds) & 1) ||
+        if (!(call->awaited & bit_of(node, service)) || service->is_surplus ||
             (about && state == call->goal))
             continue;
         about = service;
@@ -85,17 +93,13 @@ static void respond_if_finished(struct control_call *call, bool is_late)
     respond(call, ok && !call->is_partial, call->note);
 }
 
-static void on_turn_end(void *context)
-{
-    struct control *control = context;
-    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
-        if (control->calls[i].awaited)
-            respond_if_finished(&control->calls[i], false);
-}
-
 static void on_late(void *context)
 {
-    respond_if_finished(context, true);
+    struct control_call *call = context;
+    if (call->is_reload && call->control->restarting)
+        respond(call, false, "the daemons are still restarting: status shows them");
+    else
+        respond_if_finished(call, true);
 }
 
 /* ---- status ---- */
@@ -130,6 +134,8 @@ static void send_status(const struct node *node, struct control_call *call)
     for (unsigned i = 0; i < node->services_count; i++) {
         const struct service *service = &node->services[i];
         uint64_t due_ms = service->timer.due_ms;
+        if (service->is_surplus && !service->pid)
+            continue;
         buffer_printf(&text, "%s{\"name\":\"%s\",", i ? "," : "", service->name);
         append_process(&text, state_name(service->state), service->pid,
                        now_ms - service->started_ms);
@@ -150,62 +156,160 @@ static void send_status(const struct node *node, struct control_call *call)
 static void send_event(struct node *node, unsigned kinds, enum event event)
 {
     for (unsigned i = 0; i < node->services_count; i++)
-        if (kinds >> (node->services[i].kind - node->plan->kinds) & 1)
+        if (kinds & bit_of(node, &node->services[i]))
             service_event(&node->services[i], event);
 }
 
-/* Lets conure-admin compare the configuration (plan.h). Returns the bits of the kinds that must be
- * restarted, and whether that applies all of it. */
-static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE_BYTES])
+static unsigned front_kinds(const struct node *node)
 {
-    char output[LAUNCH_NOTE_BYTES], result[16] = "";
+    unsigned kinds = 0;
+    for (unsigned i = 0; i < PLAN_KINDS; i++)
+        kinds |= kind_is_front(&node->plan->kinds[i]) ? 1u << i : 0;
+    return kinds;
+}
+
+/* Queues the restarts that a result of PLAN_RELOAD asks for. Errors: negative errno. */
+static int queue_restarts(struct control *control, const char *result)
+{
+    struct node *node = control->node;
+    unsigned counts[PLAN_KINDS] = {0};
+    int code = 0;
+    (void)sscanf(result, PLAN_RUN_FORMAT, &counts[0], &counts[1], &counts[2], &counts[3]);
+    control->queued |= strcmp(result, "restart") ? 0 : front_kinds(node);
+    for (unsigned i = 0; i < PLAN_KINDS; i++) {
+        control->queued |= counts[i] ? 1u << i : 0;
+        if (counts[i] && !code)
+            code = node_resize(node, &node->plan->kinds[i], counts[i]);
+    }
+    return code;
+}
+
+/* Lets conure-admin compare this configuration (plan.h), and adopts it unless it is refused. Returns
+ * whether the queued restarts apply all of it. */
+static bool adopt(struct control *control, const struct config_copy *config,
+                  char note[LAUNCH_NOTE_BYTES])
+{
+    struct node *node = control->node;
+    char output[LAUNCH_NOTE_BYTES], result[32] = "failed";
     struct error error = {"conure-admin has failed or belongs to an earlier release"};
     struct child_plan plan = node->admin;
     int message_at = 0;
     plan.words[0] = PLAN_RELOAD;
+    plan.config = config->text;
     int code = node_run_admin(node, plan, output, sizeof(output), &error);
     if (code >= 0)
-        (void)sscanf(output, "%15s %n", result, &message_at);
+        (void)sscanf(output, "%31s %n", result, &message_at);
     if (message_at)
         snprintf(note, LAUNCH_NOTE_BYTES, "%s", output + message_at);
     else
         snprintf(note, LAUNCH_NOTE_BYTES, "nothing was changed: %s", error.text);
-    *ret_kinds = 0;
-    for (unsigned i = 0; i < PLAN_KINDS && !strcmp(result, "restart"); i++)
-        *ret_kinds |= kind_is_front(&node->plan->kinds[i]) ? 1u << i : 0;
-    return !code && (*ret_kinds || !strcmp(result, "done"));
+    if (!strcmp(result, "failed"))
+        return false;
+    strcpy(node->config.text, config->text);
+    int failure = queue_restarts(control, result);
+    if (failure)
+        snprintf(note, LAUNCH_NOTE_BYTES, "cannot add a process: %s", strerror(-failure));
+    return !code && !failure;
+}
+
+static bool reload(struct control *control, char note[LAUNCH_NOTE_BYTES])
+{
+    struct config_copy config;
+    if (!control->restarting && !control->queued)
+        strcpy(control->previous.text, control->node->config.text);
+    node_read_config(control->node, &config);
+    return adopt(control, &config, note);
+}
+
+static void log_reload(bool ok, const char *note)
+{
+    char quoted[1024];
+    logger_event(ok ? LOGGER_INFO : LOGGER_ERROR, "reload", "result=%s",
+                 logger_quoted(quoted, sizeof(quoted), note));
+}
+
+static void roll_back(struct control *control, const struct service *failed)
+{
+    char note[LAUNCH_NOTE_BYTES];
+    if (!control->previous.text[0] || !strcmp(control->previous.text, control->node->config.text))
+        return;
+    bool ok = adopt(control, &control->previous, note);
+    control->previous.text[0] = '\0';
+    snprintf(note, sizeof(note), "%s: %s did not start with this file (%s); the log has the reason",
+             ok ? "nothing was changed" : "the old settings are invalid, too", failed->name,
+             failed->last_exit);
+    log_reload(false, note);
+    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
+        if (control->calls[i].is_reload) {
+            control->calls[i].is_partial = true;
+            strcpy(control->calls[i].note, note);
+        }
+}
+
+/* A stopped storaged or raftd gets the settings when it is started. */
+static unsigned without_stopped(const struct node *node, unsigned kinds)
+{
+    for (unsigned i = 0; i < node->services_count && !kind_is_front(node->services[i].kind); i++)
+        if (node->services[i].state == STATE_STOPPED || node->services[i].state == STATE_STOPPING)
+            kinds &= ~bit_of(node, &node->services[i]);
+    return kinds;
+}
+
+static void advance_reload(struct control *control)
+{
+    struct node *node = control->node;
+    for (unsigned i = 0; i < node->services_count; i++) {
+        const struct service *service = &node->services[i];
+        if (!(control->restarting & bit_of(node, service)))
+            continue;
+        if (service->state == STATE_BACKOFF || service->state == STATE_FAILED)
+            roll_back(control, service);
+        else if (service->state != STATE_READY && service->state != STATE_STOPPED)
+            return;
+    }
+    unsigned queued = node->phase == NODE_STOPPING ? 0 : without_stopped(node, control->queued);
+    unsigned first = queued & (0u - queued);
+    control->restarting = first & front_kinds(node) ? queued : first;
+    control->queued = queued & ~control->restarting;
+    send_event(node, control->restarting, EVENT_RESTART);
+}
+
+static void on_turn_end(void *context)
+{
+    struct control *control = context;
+    advance_reload(control);
+    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
+        if (control->calls[i].awaited && !(control->calls[i].is_reload && control->restarting))
+            respond_if_finished(&control->calls[i], false);
 }
 
 static void on_hangup(void *context, int signal_number)
 {
-    struct node *node = context;
-    char note[LAUNCH_NOTE_BYTES], quoted[1024];
-    unsigned kinds;
+    struct control *control = context;
+    char note[LAUNCH_NOTE_BYTES];
     (void)signal_number;
-    if (node->phase != NODE_RUNNING)
-        return;
-    bool ok = reload(node, &kinds, note);
-    logger_event(ok ? LOGGER_INFO : LOGGER_ERROR, "reload", "result=%s",
-                 logger_quoted(quoted, sizeof(quoted), note));
-    send_event(node, kinds, EVENT_RESTART);
+    if (control->node->phase != NODE_STOPPING)
+        log_reload(reload(control, note), note);
 }
 
-static void call_reload(struct node *node, struct control_call *call)
+/* It also waits for an earlier reload, whose settings already count as unchanged. */
+static void call_reload(struct control *control, struct control_call *call)
 {
-    bool ok = reload(node, &call->awaited, call->note);
-    call->is_partial = !ok;
+    call->is_reload = true;
+    call->is_partial = !reload(control, call->note);
     call->goal = STATE_READY;
-    send_event(node, call->awaited, EVENT_RESTART);
+    call->awaited = without_stopped(control->node, control->restarting | control->queued);
     if (!call->awaited)
-        respond(call, ok, call->note);
+        respond(call, !call->is_partial, call->note);
 }
 
 static void call_change(struct node *node, struct control_call *call, const char *verb,
                         enum event event, const struct service_kind *kind)
 {
-    if (event != EVENT_STOP) { /* if this fails, `reload` only names the settings again */
+    if (event != EVENT_STOP) { /* if this fails, `reload` restarts the daemon again */
         char output[16];
         struct child_plan plan = node->admin;
+        node_read_config(node, &node->config);
         plan.words[0] = PLAN_RESTART, plan.words[1] = kind->name;
         (void)node_run_admin(node, plan, output, sizeof(output), NULL);
     }
@@ -243,7 +347,7 @@ static void call_execute(struct node *node, struct control_call *call)
     else if (node->phase == NODE_STOPPING)
         respond(call, false, "the node is stopping");
     else if (is_reload)
-        call_reload(node, call);
+        call_reload(call->control, call);
     else if (!kind->count)
         respond(call, false, kind->absence);
     else
@@ -300,7 +404,7 @@ static void on_connection(void *context, uint32_t epoll_events)
 int control_open(struct control *control, struct node *node, struct error *error)
 {
     *control = (struct control){.node = node};
-    int code = loop_signal(node->loop, SIGHUP, on_hangup, node);
+    int code = loop_signal(node->loop, SIGHUP, on_hangup, control);
     if (code)
         return error_set_errno(error, code, "cannot set up the event loop");
     loop_at_turn_end(node->loop, on_turn_end, control); /* after that of the node */

@@ -21,6 +21,7 @@ struct control_call {
     unsigned awaited;             /* bits of the kinds for which it waits; 0: still reading */
     enum state goal;              /* STATE_READY or STATE_STOPPED */
     char note[LAUNCH_NOTE_BYTES]; /* the response at the goal; empty: the daemon's state */
+    bool is_reload;
     bool is_partial; /* a reload that leaves settings unapplied fails even at the goal */
 };
 
@@ -28,6 +29,9 @@ struct control {
     struct node *node;
     int fd;
     struct control_call calls[LAUNCH_CONTROL_CONNECTIONS_MAX];
+    /* While a reload lasts. */
+    unsigned restarting, queued; /* bits of kinds */
+    struct config_copy previous; /* for the rollback; empty: there is none */
 };
 
 /* Errors: negative errno with a line. */

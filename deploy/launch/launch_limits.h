@@ -51,6 +51,9 @@
 #define LAUNCH_REQUEST_BYTES_MAX 128u
 /* A connection that has not sent a command by then is closed. */
 #define LAUNCH_REQUEST_MS_MAX 5000u
+/* The copy of the configuration file, which must fit into an environment variable. The daemons read
+ * a larger file themselves. */
+#define LAUNCH_CONFIG_BYTES_MAX (64u << 10)
 /* What reload has found. Longer texts are truncated. */
 #define LAUNCH_NOTE_BYTES 600u
 /* The supervisor waits so long for conure-admin to read the configuration, which normally takes

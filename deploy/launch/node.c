@@ -13,6 +13,7 @@
 #include "common/signal_names.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -156,7 +157,7 @@ static const char *why_unserved(const struct node *node, const struct service_ki
     const char *reason = "";
     for (unsigned i = 0; i < node->services_count && kind_is_front(kind); i++) {
         const struct service *front = &node->services[i];
-        if (front->kind != kind)
+        if (front->kind != kind || front->is_surplus)
             continue;
         if (front->state == STATE_STOPPED && node->phase == NODE_RUNNING)
             reason = PLAN_STOPPED;
@@ -358,19 +359,46 @@ int node_listen(struct node *node, const char *path, int type, loop_ready_fn *fn
     return code ? error_set_errno(error, code, "cannot listen on %s", path) : 0;
 }
 
-static int add_service(struct node *node, const struct service_kind *kind, unsigned number,
-                       int shared_fd)
+static int add_service(struct node *node, const struct service_kind *kind, unsigned number)
 {
     struct service *service = &node->services[node->services_count];
     *service = (struct service){.kind = kind, .loop = node->loop, .plan = node->admin};
     datadir_lock_name(kind->name, number, service->name);
-    int code = relay_open(&service->relay, node->loop, service->name, node->services_count++);
+    int code = relay_open(&service->relay, node->loop, service->name, node->services_count);
+    node->services_count += !code;
     service->plan.name = kind->name;
     service->plan.output_fd = service->plan.error_fd = service->relay.write_fd;
     service->plan.listen_fd = kind->listen_fd;
-    service->plan.shared_fd = kind_is_front(kind) ? shared_fd : -1;
+    service->plan.shared_fd = kind_is_front(kind) ? node->share_fd : -1;
     service->plan.number = number;
     return code;
+}
+
+int node_resize(struct node *node, const struct service_kind *kind, unsigned count)
+{
+    unsigned number = 0;
+    int code = 0;
+    for (unsigned i = 0; i < node->services_count; i++)
+        if (node->services[i].kind == kind)
+            node->services[i].is_surplus = ++number > count;
+    while (!code && number < MIN(count, LIMIT_FRONTS_MAX))
+        code = add_service(node, kind, ++number);
+    return code;
+}
+
+void node_read_config(const struct node *node, struct config_copy *ret_copy)
+{
+    char *text = ret_copy->text;
+    int fd = openat(node->plan->directory_fd, node->plan->config_path,
+                    O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    ssize_t length = fd < 0 ? -1 : pread(fd, text, LAUNCH_CONFIG_BYTES_MAX, 0);
+    if (fd >= 0)
+        (void)close(fd);
+    if (length == 0) /* an empty file has a copy, too */
+        text[length++] = '\n';
+    bool fits =
+        length > 0 && (size_t)length < LAUNCH_CONFIG_BYTES_MAX && !memchr(text, 0, (size_t)length);
+    text[fits ? length : 0] = '\0';
 }
 
 int node_open(struct node *node, struct loop *loop, const struct plan *plan, const char *programs,
@@ -380,11 +408,13 @@ int node_open(struct node *node, struct loop *loop, const struct plan *plan, con
     node->admin = (struct child_plan){.programs = programs,
                                       .name = "admin",
                                       .flags = flags,
+                                      .config = node->config.text,
                                       .directory_fd = plan->directory_fd,
                                       .output_fd = STDERR_FILENO,
                                       .error_fd = STDERR_FILENO,
                                       .listen_fd = -1,
                                       .shared_fd = plan->settings_fd};
+    node_read_config(node, &node->config);
     int code;
     (void)signal(SIGCHLD, SIG_DFL); /* if the parent has ignored it, no exit would be reported */
     if ((code = loop_signal(loop, SIGCHLD, on_child_signal, node)) ||
@@ -392,11 +422,10 @@ int node_open(struct node *node, struct loop *loop, const struct plan *plan, con
         (code = loop_signal(loop, SIGINT, on_stop_signal, node)))
         return error_set_errno(error, code, "cannot set up the event loop");
     /* Without this memory, each front end knows only itself. */
-    int shared_fd = memfd_create("conure-share", MFD_CLOEXEC);
+    node->share_fd = memfd_create("conure-share", MFD_CLOEXEC);
     for (unsigned i = 0; i < PLAN_KINDS; i++)
-        for (unsigned number = 1; number <= plan->kinds[i].count; number++)
-            if ((code = add_service(node, &plan->kinds[i], number, shared_fd)))
-                return error_set_errno(error, code, "cannot create a pipe");
+        if ((code = node_resize(node, &plan->kinds[i], plan->kinds[i].count)))
+            return error_set_errno(error, code, "cannot create a pipe");
     loop_timer_set(loop, &node->answer_timer, node->begun_ms + LAUNCH_ANSWER_MS, start_fronts_early,
                    node);
     loop_at_turn_end(loop, node_advance, node);

@@ -24,13 +24,20 @@ struct responder {
     struct loop_timer timer; /* for its restart */
 };
 
+/* A copy of the configuration file. Empty: there is none, and each process reads the file. */
+struct config_copy {
+    char text[LAUNCH_CONFIG_BYTES_MAX];
+};
+
 struct node {
     const struct plan *plan;
     struct loop *loop;
     struct child_plan admin;                                /* runs conure-admin, given the words */
-    struct service services[PLAN_KINDS * LIMIT_FRONTS_MAX]; /* in the order of their kinds */
+    struct service services[PLAN_KINDS * LIMIT_FRONTS_MAX]; /* storaged, raftd, the front ends */
     unsigned services_count;
     struct responder responders[PLAN_KINDS];
+    struct config_copy config; /* with which the daemons start */
+    int share_fd;              /* the memory of the front ends */
     int notify_fd;
     enum node_phase phase;
     unsigned started_count; /* in NODE_STARTING: number of services that were started */
@@ -52,6 +59,10 @@ int node_open(struct node *node, struct loop *loop, const struct plan *plan, con
 /* Removes what would outlast the process: the sockets in run/, and the responders. */
 void node_close(struct node *node);
 void node_stop(struct node *node, int exit_code);
+
+void node_read_config(const struct node *node, struct config_copy *ret_copy);
+/* Sets the number of processes of a kind, but starts and stops none. Errors: negative errno. */
+int node_resize(struct node *node, const struct service_kind *kind, unsigned count);
 
 /* Whether the wait for the node to catch up continues. */
 bool node_is_catching_up(const struct node *node);

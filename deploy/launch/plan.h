@@ -3,6 +3,7 @@
  * conure-launch with that descriptor in PLAN_VARIABLE. Both must be of the same release. */
 #pragma once
 
+#include <linux/limits.h>
 #include <stdint.h>
 
 #define PLAN_VARIABLE "CONURE_PLAN_FD"
@@ -11,7 +12,7 @@
 /* The daemons that run the same program. Those with a socket for clients are the front ends. */
 struct service_kind {
     char name[16];    /* "httpd"; the program is conure-NAME */
-    unsigned count;   /* of processes, at most LIMIT_FRONTS_MAX */
+    unsigned count;   /* of processes at the start, at most LIMIT_FRONTS_MAX */
     char absence[96]; /* if the count is 0: the response to a command for this kind */
     uint32_t stop_ms; /* time between SIGTERM and SIGKILL */
     uint32_t slow_ms; /* time after which a warning is logged if it is not ready */
@@ -22,18 +23,22 @@ struct plan {
     char version[32];                      /* CONURE_VERSION */
     struct service_kind kinds[PLAN_KINDS]; /* in the order in which they start; front ends last */
     int lock_fd;                           /* only kept open */
-    int directory_fd;         /* the working directory when conure-launch was started */
-    int settings_fd;          /* only passed back to conure-admin */
-    uint64_t heartbeat_ms;    /* heartbeat_interval at the start */
-    char log_fields[512];     /* identify the node in the log event "ready" */
-    char status_fields[1024]; /* identify the node in the status */
+    int directory_fd;           /* the working directory when conure-launch was started */
+    int settings_fd;            /* only passed back to conure-admin */
+    uint64_t heartbeat_ms;      /* heartbeat_interval at the start */
+    char log_fields[512];       /* identify the node in the log event "ready" */
+    char status_fields[1024];   /* identify the node in the status */
+    char config_path[PATH_MAX]; /* relative to directory_fd; empty: no file */
 };
 
 /* The commands of conure-admin that only the supervisor runs, followed by the node's flags. The
  * program may have been replaced by a later release since the start, so these must not change.
  *
  *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message;
- *                            exits with 1 if settings remain unapplied, also after "restart"
+ *                            exits with 1 if settings remain unapplied, also after "restart".
+ *                            A supervisor that sets INHERIT_CONFIG_VARIABLE gets "run:1,0,2,2"
+ *                            unless it has failed: the number of new processes for each kind,
+ *                            or 0 if it keeps its old ones
  *   internal-restart KIND    notes that these daemons get the current settings
  *   internal-check           prints "ok", or why a daemon must not be restarted now
  *   internal-refuse KIND WHY responds to clients on the kind's socket until SIGTERM; WHY is
@@ -44,4 +49,6 @@ struct plan {
 #define PLAN_RESTART "internal-restart"
 #define PLAN_CHECK "internal-check"
 #define PLAN_REFUSE "internal-refuse"
+#define PLAN_RUN_FORMAT "run:%u,%u,%u,%u"
+_Static_assert(PLAN_KINDS == 4, "PLAN_RUN_FORMAT has a number for each kind");
 #define PLAN_STOPPED "stopped"

@@ -248,6 +248,8 @@ void service_event(struct service *service, enum event event)
         [ACTION_WARN] = act_warn,
         [ACTION_NOTE_EXIT] = act_note_exit,
     };
+    if (service->is_surplus && (event == EVENT_START || event == EVENT_RESTART))
+        event = EVENT_STOP;
     struct transition transition = state_transition(service->state, event);
     service->state = transition.next;
     actions[transition.action](service);

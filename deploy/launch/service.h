@@ -64,7 +64,8 @@ struct service {
     struct relay relay;
     struct loop_timer timer;
     enum state state;
-    pid_t pid;                     /* 0: no process */
+    bool is_surplus; /* a reload has lowered the number of processes: it stops, and stays so */
+    pid_t pid;       /* 0: no process */
     uint64_t started_ms, ready_ms; /* of the current or last process; 0: it was not ready */
     uint32_t backoff_ms;           /* see backoff_next */
     uint32_t delay_ms;             /* of the last restart */

@@ -323,7 +323,7 @@ unsigned share_count_processes(void)
     const struct share_part *part = NULL;
     unsigned count = 0;
     while ((part = next_part(part, own_kind())))
-        count++;
+        count += part == share_own() || accepts(part) || has_clients(part);
     return count;
 }
 

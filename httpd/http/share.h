@@ -125,7 +125,7 @@ const struct share_route *share_route_at(enum share_kind kind, unsigned index);
 struct share_gauges share_now(void);
 /* The memory for responses that all other processes hold. */
 size_t share_response_bytes_elsewhere(void);
-/* How many processes of this kind the node has had. */
+/* How many processes of this kind serve clients, including this one. */
 unsigned share_count_processes(void);
 /* Whether another process of this kind has clearly fewer connections and accepts new ones. */
 bool share_prefers_another(void);

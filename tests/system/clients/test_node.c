@@ -234,7 +234,7 @@ static void expect_reload(struct node *node, const char *lines, int code, const 
                   exit_code, output);
 }
 
-/* Only httpd is replaced, and the other settings are named. */
+/* Only the daemons whose settings have changed are replaced. */
 START_TEST(test_node_reload_applies_what_it_can)
 {
     struct node node;
@@ -243,26 +243,23 @@ START_TEST(test_node_reload_applies_what_it_can)
     struct client *client = client_new(node.url, 10000);
     pid_t httpd = node_daemon_pid(&node, "httpd"), raftd = node_daemon_pid(&node, "raftd");
     expect_reload(&node, "", 0, "the configuration has not changed");
-    expect_reload(
-        &node, "value_bytes_max: 5\nhistory: 1MiB\n", 1,
-        "value_bytes_max: applied; history: apply it with conure-launch restart storaged");
+    expect_reload(&node, "value_bytes_max: 5\nhistory: 1MiB\n", 0,
+                  "value_bytes_max: applied; history: applied");
     ck_assert_int_ne(node_daemon_pid(&node, "httpd"), httpd);
     ck_assert_int_eq(client_do(client, "PUT", "/kv/a", "123456", 6, NULL).status, 413);
     httpd = node_daemon_pid(&node, "httpd");
     expect_reload(&node, "value_bytes_max: 6\nhttp_advertise_addr: 127.0.0.1:1\n", 1,
                   "http_advertise_addr: restart the node");
     expect_reload(&node, "value_bytes_max: six\n", 1, "nothing was changed: ");
-    node_configure(&node, "value_bytes_max: 6\n");
+    node_configure(&node, "value_bytes_max: 6\nhistory: 1MiB\n");
     ck_assert_int_eq(node_daemon_pid(&node, "httpd"), httpd);
     ck_assert_int_eq(node_daemon_pid(&node, "raftd"), raftd);
     ck_assert_int_eq(kill(node.pid, SIGHUP), 0);
     NODE_WAIT(&node, node_log_count(&node, "event=reload", "value_bytes_max: applied", NULL) == 1,
               5000);
     NODE_WAIT(&node, client_do(client, "PUT", "/kv/a", "123456", 6, NULL).status == 200, 5000);
-    /* A setting is named until the daemon has been restarted with it. */
     char output[256];
-    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 1, "history: apply it with");
-    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 1, "history: apply it with");
+    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "history: applied");
     ck_assert_int_eq(node_launch_command(&node, "restart storaged", output, sizeof(output)), 0);
     expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "has not changed");
     client_free(client);

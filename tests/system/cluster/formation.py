@@ -72,12 +72,6 @@ def launch(node, *words):
     return output_of(LAUNCH, *words, f"--config={node.config}")
 
 
-def failed_reload(node):
-    done = subprocess.run([LAUNCH, "reload", f"--config={node.config}"], capture_output=True, text=True)
-    assert done.returncode == 1, done
-    return done.stderr
-
-
 def rewrite(node, **settings):
     """Changes the configuration file of a running node."""
     node.settings |= settings
@@ -240,12 +234,12 @@ class Seeds(Case):
         a.start()
         self.expect_outage(b.spawn(), "does not answer")
         raftd = b.pid("raftd")
-        rewrite(b, seeds=[a.url], audit="writes", bootstrap="false")
-        self.assertIn("audit, seeds: applied; bootstrap: restart the node", failed_reload(b))
+        rewrite(b, seeds=[a.url], audit="writes")
+        self.assertIn("audit, seeds: applied", launch(b, "reload"))
         b.wait_until_ready()
         self.assertEqual((b.pid("raftd"), b.status()["seeds"]), (raftd, [a.url]))
         rewrite(b, seeds=None)
-        self.assertIn("bootstrap, seeds: restart the node", failed_reload(b))
+        self.assertIn("seeds: restart the node", launch(b, "reload"))
 
     def test_a_name_gets_a_new_address(self):
         """Another node keeps running at the old one, so a connection to it would last."""

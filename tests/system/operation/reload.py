@@ -3,22 +3,49 @@
 
 usage: reload.py BUILD [unittest arguments]
 """
+import concurrent.futures
+import itertools
+import json
+import os
 import pathlib
 import re
 import shutil
+import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 
-from support.lib.node import Node, output_of
+from support.lib.cluster import Cluster
+from support.lib.http_client import request
+from support.lib.node import STABLE_LEADER, Node, output_of
 from support.lib.pki import self_signed
 from support.lib.ports import free_ports
+from support.lib.process import frozen
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 LAUNCH = BUILD / "conure-launch"
+FRONTS = {"httpd", "etcdd"}
+QUOTA = 7 << 30
+
+
+def launch(node, *words):
+    return subprocess.run([LAUNCH, *words, f"--data-dir={node.data}"], capture_output=True, text=True,
+                          timeout=PATIENCE_S)
+
+
+def edit(node, **changes):
+    """The changes last until the next call."""
+    settings = node.configuration() | changes
+    node.config.write_text("".join(f"{key}: {value}\n" for key, value in settings.items()))
+
+
+def daemons(node, field="pid"):
+    return {each["name"]: each[field] for each in json.loads(launch(node, "status", "--json").stdout)["daemons"]}
 
 
 class Reload(unittest.TestCase):
@@ -31,40 +58,53 @@ class Reload(unittest.TestCase):
         self.unused = f"127.0.0.1:{free_ports(1)[0]}"
 
     def expect(self, status, text, **changes):
-        """The changes last until the next call."""
-        settings = self.node.configuration() | changes
-        self.node.config.write_text("".join(f"{key}: {value}\n" for key, value in settings.items()))
-        done = subprocess.run([LAUNCH, "reload", f"--data-dir={self.node.data}"], capture_output=True, text=True,
-                              timeout=PATIENCE_S)
+        edit(self.node, **changes)
+        done = launch(self.node, "reload")
         self.assertEqual(done.returncode, status, done)
         self.assertRegex(done.stderr if status else done.stdout, text)
 
+    def expect_quota(self):
+        self.node.wait_until("the quota", lambda: self.node.status().get("quota_bytes") == QUOTA)
+
+    def crash_each(self):
+        for name, pid in daemons(self.node).items():
+            os.kill(pid, signal.SIGKILL)
+            self.node.wait_until(f"a new {name}", lambda name=name, pid=pid: daemons(self.node)[name] != pid and
+                                 daemons(self.node, "state")[name] == "ready" and self.node.is_ready())
+
     def test_every_key(self):
         path, private_key = self.node.folder / "other", self.tls["tls_key"]
+        members = pathlib.Path(private_key).with_name("members")
+        members.write_text(self.node.name)
         waiting = {
-            "node_id": "other", "insecure": "true", "follower_mode": "forward", "bootstrap": "false",
-            "bootstrap_quorum": "all", "http_processes": 2, "etcd_processes": 2, "election_timeout": "7s",
-            "heartbeat_interval": "70ms", "history": "7MiB", "history_max_age": "7d", "backup_size": "7GiB",
-            "quota": "7GiB",
-            "scrub_interval": "7d",
-            **dict.fromkeys(("raft_addr", "http_addr", "etcd_addr", "raft_advertise_addr", "http_advertise_addr"),
-                            self.unused),
-            **dict.fromkeys(("data_dir", "backup_dir", "tls_cert", "tls_ca", "cluster_key_file", "initial_token_file",
-                             "members_file"), path)}
-        applied = {
+            "node_id": "other", "insecure": "true", "follower_mode": "forward",
+            **dict.fromkeys(("http_addr", "etcd_addr", "raft_advertise_addr", "http_advertise_addr"), self.unused),
+            **dict.fromkeys(("data_dir", "backup_dir", "tls_cert", "cluster_key_file", "initial_token_file"), path)}
+        of_fronts = {
             "tls_key": shutil.copy(private_key, f"{private_key}.copy"), "tls_client_ca": self.tls["tls_cert"],
             "etcd_trust_client_ca": "true", "etcd_client_cert_auth": "false", "etcd_progress_interval": "7s",
             "audit": "writes", "barrier_timeout": "7s", "http_hosts": ["other"], "key_bytes_max": 7,
-            "value_bytes_max": 7, "connections_max": 77}
+            "value_bytes_max": 7, "connections_max": 77, "http_processes": 2, "etcd_processes": 2}
+        applied = [
+            ({"storaged"}, {"history": "7MiB", "history_max_age": "7d", "backup_size": "7GiB", "quota": QUOTA}),
+            ({"raftd"}, {"bootstrap": "false", "heartbeat_interval": "70ms", "scrub_interval": "7d",
+                         "raft_addr": self.unused, "tls_ca": self.tls["tls_cert"], "members_file": members}),
+            ({"raftd", *FRONTS}, {"election_timeout": "2s", "bootstrap_quorum": "all"}),
+            (FRONTS, of_fronts)]
         flags = re.findall(r"^  --(\w[\w-]*)", output_of(LAUNCH, "reload", "--help"), re.M)
         self.assertEqual({flag.replace("-", "_") for flag in flags} - {"config", "json", "help", "version"},
-                         {*waiting, *applied, "seeds"})
+                         {*waiting, *(key for _, keys in applied for key in keys), "seeds"})
         for key, value in waiting.items():
             with self.subTest(key):
                 self.expect(1, rf"\b{key}\b.*restart", **{key: value})
-        for key, value in applied.items():
-            self.node.settings[key] = value
-            self.expect(0, f"^{key}: applied$")
+        for restarted, keys in applied:
+            for key, value in keys.items():
+                before = daemons(self.node)
+                self.node.settings[key] = value
+                self.expect(0, f"^{key}: applied$")
+                changed = daemons(self.node).items() - before.items()
+                self.assertEqual({name.rstrip("-.2") for name, _ in changed}, restarted, key)
+                self.assertEqual(set(daemons(self.node, "state").values()), {"ready"})
 
     def test_seeds_never_fail(self):
         self.node.settings["seeds"] = [self.node.url]
@@ -74,22 +114,111 @@ class Reload(unittest.TestCase):
         self.expect(0, "^seeds: applied$", seeds=[self.node.url, f"https://{self.unused}"])
         self.expect(0, "^seeds: restart the node", seeds=[])
 
-    def test_it_applies_the_rest_and_fails_until_the_restart(self):
-        httpd = self.node.pid("httpd")
-        self.node.settings |= {"audit": "writes", "http_processes": 2}
-        self.expect(1, "audit: applied; http_processes: restart the node")
-        self.assertNotEqual(self.node.pid("httpd"), httpd)
-        self.expect(1, ": http_processes: restart the node")
-        self.node.stop()
-        self.node.start()
-        self.expect(0, "has not changed")
+    def test_number_of_processes(self):
+        for count in 3, 1, 2:
+            self.expect(0, "^http_processes: applied$", http_processes=count)
+            self.assertEqual(len(self.node.pids("conure-httpd")), count)
+            self.assertEqual(launch(self.node, "restart", "httpd").returncode, 0)
+            self.assertEqual(list(daemons(self.node, "state").values()), ["ready"] * (3 + count))
 
-    def test_missing_file_leaves_the_front_ends_running(self):
-        httpd = self.node.pid("httpd")
-        for key in "tls_key", "tls_client_ca":
-            self.expect(1, "nothing was changed: .*missing", **{key: self.node.folder / "missing"})
-        self.expect(0, "has not changed")
-        self.assertEqual(self.node.pid("httpd"), httpd)
+    def test_restart_before_or_after(self):
+        self.expect(0, "^history: applied$", history="7MiB")
+        edit(self.node, quota=QUOTA)
+        self.assertEqual(launch(self.node, "restart", "storaged").returncode, 0)
+        self.expect_quota()
+        self.expect(0, "has not changed", quota=QUOTA)
+
+    def test_stopped_daemon_stays_stopped(self):
+        launch(self.node, "stop", "storaged")
+        self.expect(0, "^quota: applied$", quota=QUOTA)
+        self.assertEqual(daemons(self.node, "state")["storaged"], "stopped")
+        launch(self.node, "start", "storaged")
+        self.expect_quota()
+
+    def test_it_waits_for_an_earlier_reload(self):
+        before = daemons(self.node)
+        edit(self.node, quota=QUOTA, audit="writes")
+        with socket.socket(socket.AF_UNIX) as second:
+            with frozen(before["storaged"]):
+                os.kill(self.node.pid("launch"), signal.SIGHUP)
+                self.node.wait_until("a restart", lambda: daemons(self.node, "state")["storaged"] == "restarting")
+                second.connect(str(self.node.data / "run/launch.sock"))
+                second.sendall(b"reload\n")
+                self.assertEqual(daemons(self.node), before)
+                self.assertRaises(BlockingIOError, second.recv, 1, socket.MSG_DONTWAIT)
+            second.settimeout(PATIENCE_S)
+            self.assertTrue(json.loads(second.recv(4096))["ok"])
+        self.assertEqual({name for name, _ in daemons(self.node).items() & before.items()}, {"raftd"})
+        self.expect_quota()
+
+    def test_refused_file_changes_nothing(self):
+        self.expect(0, "applied", quota=QUOTA)
+        for key in "tls_key", "tls_client_ca", "members_file", "history", "data_dir":
+            before = daemons(self.node)
+            self.expect(1, "nothing was changed: .*missing|nothing is applied", **{key: self.node.folder / "missing"})
+            self.assertEqual(daemons(self.node), before)
+            if key in ("tls_key", "history"):
+                self.crash_each()
+                self.expect_quota()
+        self.expect(0, "has not changed", quota=QUOTA)
+
+    def test_rollback_if_a_daemon_does_not_start(self):
+        self.expect(0, "applied", quota=QUOTA)
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            self.expect(1, "nothing was changed: raftd did not start", raft_addr=f"127.0.0.1:{taken.getsockname()[1]}",
+                        http_processes=2)
+            self.assertEqual(list(daemons(self.node, "state").values()), ["ready"] * 4)
+            self.crash_each()
+        self.expect_quota()
+        self.expect(0, "has not changed", quota=QUOTA)
+
+
+class InCluster(unittest.TestCase):
+    def start(self, *flags):
+        cluster = Cluster(BUILD, *flags, source="file", follower_mode="forward")
+        for node in cluster.nodes[1:]:
+            node.settings["seeds"] = [cluster.nodes[0].url]
+        return self.enterContext(cluster)
+
+    def reload(self, node, days=7):
+        edit(node, history_max_age=f"{days}d", scrub_interval=f"{days}d", barrier_timeout=f"{days}m")
+        done = launch(node, "reload")
+        self.assertEqual((done.returncode, done.stdout.count("applied")), (0, 3), done)
+
+    def test_leader_responds_meanwhile_and_loses_no_write(self):
+        cluster = self.start(*STABLE_LEADER)
+        leader, has_ended = cluster.nodes[cluster.leader()], threading.Event()
+
+        def use():
+            """Without raftd, a node responds with 503, or with 504 if it has passed the write on."""
+            written = set()
+            for number in itertools.count():
+                status = request(leader.http, f"PUT /kv/{number}", body="v")[0]
+                self.assertIn(status, (200, 503, 504))
+                if status == 200:
+                    written.add(str(number))
+                if has_ended.is_set():
+                    return written
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            client = pool.submit(use)
+            try:
+                self.reload(leader)
+            finally:
+                has_ended.set()
+        leader.shell("put", "after", "v")
+        self.assertLessEqual(client.result(), set(leader.shell("scan").split()))
+
+    def test_all_at_once_and_without_a_quorum(self):
+        cluster = self.start()
+        first = cluster.nodes[0]
+        first.shell("put", "key", "value")
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            list(pool.map(self.reload, cluster.nodes))
+        self.assertEqual(first.shell("get", "key"), "value")
+        cluster.kill(1)
+        cluster.kill(2)
+        self.reload(first, days=8)
 
 
 if __name__ == "__main__":
