@@ -153,9 +153,10 @@ void repair_on_refused(struct repair *repair, uint16_t status)
         repair->retry_ms = loop_now_ms(repair->loop) + REPAIR_SPACE_MS;
 }
 
+/* A node that has fallen behind the leader's log gets its snapshot without asking. */
 void repair_on_installed(struct repair *repair)
 {
-    if (repair->needed_index)
+    if (repair->needed_index || repair->transfers)
         logger_info("repaired", "with=snapshot");
     feed_on_installed(repair->feed);
     reset(repair);

@@ -440,6 +440,9 @@ class NoSpace(Three):
                         lambda: "event=snapshot_too_large" in node.output().partition("store_unusable")[2])
         for _ in range(260):
             self.leader.put("zz/0", value)
+        # The leader then sends a snapshot that the node has not asked for.
+        node.wait_until("the leader's log has moved on", lambda: self.leader.put("zz/0", value) and
+                        int(files.segments_of(self.leader)[0].stem) > int(files.segments_of(node)[-1].stem) + 40)
         node.wait_until("space is left", lambda: shutil.disk_usage(node.data).free > 40 << 20)
         (node.data / "filled").unlink()
         self.wait_until_repaired(node)
