@@ -17,8 +17,7 @@
 
 /* Both calls. The costly parts of a status are computed only for callers that need them. */
 struct status_request {
-    bool
-        wants_metrics; /* otherwise `process`, `metrics`, `history` and the traffic of peers may be 0 */
+    bool wants_metrics; /* otherwise `process`, `metrics` and the traffic of peers may be 0 */
     bool omits_hash;
 };
 MESSAGE_FORMAT(status_request, status_request)

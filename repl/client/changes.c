@@ -26,12 +26,13 @@ int changes_find_revision(const struct invocation *invocation, struct word prefi
     const struct buffer *body = &invocation->session->client.answer.body;
     struct error error = {""};
     struct record end;
-    struct client_request request = {
-        .method = "GET",
-        .path = "/kv?prefix=",
-        .operand = prefix,
-        .query = invocation->options->stale ? "&count_only=true&stale=true" : "&count_only=true",
-        .at = at};
+    struct client_request request = {.method = "GET",
+                                     .path = "/kv?prefix=",
+                                     .operand = prefix,
+                                     .query = invocation->options->stale
+                                                  ? "&count_only=true&limit=1&stale=true"
+                                                  : "&count_only=true&limit=1",
+                                     .at = at};
     if (ret_oldest)
         *ret_oldest = 0;
     enum client_result result = request_send(invocation, &request, &error);
@@ -85,7 +86,7 @@ int changes_read(const struct changes *changes, uint64_t *ret_oldest)
     snprintf(query, sizeof(query), "&from=%" PRIu64 "&until=%" PRIu64 "%s", changes->after + 1,
              changes->until, changes->query);
     struct client_request request = {.method = "GET",
-                                     .path = "/watch?prefix=",
+                                     .path = changes->is_key ? "/watch?key=" : "/watch?prefix=",
                                      .operand = changes->prefix,
                                      .query = query,
                                      .header = events.header,

@@ -14,6 +14,7 @@ int changes_find_revision(const struct invocation *invocation, struct word prefi
 struct changes {
     const struct invocation *invocation;
     struct word prefix;
+    bool is_key; /* longer keys are left out */
     uint64_t after, until;
     const char *query; /* further parameters of GET /watch */
     /* Gets each change once, also if another server has to continue. */

@@ -214,6 +214,7 @@ static const struct option_row table[] = {
      "only the changes of this client, such as token:alice; implies --glob", SET(author)},
     {"--if-absent", NULL, NULL, "do not change keys that exist", SET(if_absent)},
     {"--dry-run", NULL, NULL, "only show what would change", SET(dry_run)},
+    {"--yes", NULL, NULL, "do not ask before a change that cannot be undone", SET(yes)},
     {"--overwrite", NULL, NULL, "replace keys that exist", SET(overwrite)},
     {"--csv", NULL, NULL, "the file has two columns, also without the header \"key,value\"",
      SET(csv)},

@@ -37,6 +37,7 @@ struct options {
     bool glob;               /* log, revert: the operands are patterns */
     bool deleted;            /* log, revert: only deletions */
     const char *author;      /* log, revert: only the changes of this client; NULL: of all */
+    bool yes;                /* ask no question */
     bool if_absent, dry_run; /* write only new keys; write nothing */
     bool deletes;            /* push, pull: also delete what the source lacks */
     bool overwrite;          /* copy, move: replace keys that exist */

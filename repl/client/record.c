@@ -125,7 +125,7 @@ void record_append_author(const struct record *record, const struct display *dis
         display_append_escaped((const char *)record->author.bytes, record->author.length, false,
                                into);
     else
-        buffer_printf(into, "(unknown)");
+        buffer_printf(into, RECORD_NO_AUTHOR);
     while (into->length < end)
         buffer_append(into, " ", 1);
 }

@@ -62,7 +62,8 @@ bool lines_on_data(void *lines, const char *bytes, size_t length);
 /* Whether the change has this author. NULL stands for any. */
 bool record_is_by(const struct record *record, const char *author);
 
-/* Appends the author as one column: escaped, or "(unknown)". Only a terminal gets padding. */
+#define RECORD_NO_AUTHOR "(unknown)"
+/* Appends the author as one column: escaped, or RECORD_NO_AUTHOR. Only a terminal gets padding. */
 void record_append_author(const struct record *record, const struct display *display,
                           struct buffer *into);
 

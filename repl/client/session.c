@@ -37,7 +37,7 @@ static void print_error(const struct session *session, const char *text)
 int session_fail(const struct session *session, const char *command, int exit_code,
                  const char *format, ...)
 {
-    char text[2 * ERROR_TEXT_BYTES];
+    char text[2 * ERROR_TEXT_BYTES + 8 * LIMIT_KEY_BYTES_CAP]; /* a quoted key fits twice */
     size_t at = 0;
     va_list arguments;
     if (session->line_number)

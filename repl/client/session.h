@@ -42,3 +42,4 @@ int session_fail(const struct session *session, const char *command, int exit_co
 /* The same for the command that runs. */
 #define FAIL(invocation, exit_code, ...)                                                           \
     session_fail((invocation)->session, (invocation)->words[0].bytes, exit_code, __VA_ARGS__)
+#define WARN(invocation, ...) (void)FAIL(invocation, EXIT_CODE_OK, "warning: " __VA_ARGS__)

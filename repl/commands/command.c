@@ -26,7 +26,7 @@ static const struct command table[] = {
     {"get", "KEY", "print the value of a key (--prefix: the same as scan)",
      "--at --stale --prefix " FORMATS, 1, 1, command_get, true},
     {"delete", "KEY [--prefix]", "delete a key if it exists, or all keys that begin with KEY",
-     "--prefix --json", 1, 1, command_delete, true, true},
+     "--prefix --yes --json", 1, 1, command_delete, true, true},
     {"copy", "FROM TO",
      "copy a key, or all keys that begin with FROM (--prefix), with their expiry",
      "--prefix --overwrite --dry-run --json", 2, 2, command_copy, true, true},
@@ -60,7 +60,7 @@ static const struct command table[] = {
     {"revert", "KEY [REVISION]",
      "restore an earlier value of a key, of a prefix (--prefix), or of the keys that match one or "
      "more patterns (--deleted, --author, --glob)",
-     "--at --prefix --glob --deleted --author --dry-run " FORMATS, 1, REPL_WORDS_MAX,
+     "--at --prefix --glob --deleted --author --dry-run --yes " FORMATS, 1, REPL_WORDS_MAX,
      command_revert, true, true},
     {"lease", "ACTION TTL|ID", "keys that expire together: create TTL; renew, show or delete ID",
      "--json", 2, 2, command_lease, false, true, "create renew show delete",

@@ -387,8 +387,10 @@ foreach name : ['Push', 'Sizes', 'Copy', 'Tokens']
     timeout: 600, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
-test('undo', find_program('clients/undo.py'), suite: 'integration', timeout: 600, depends: binaries,
-  env: {'CONURE_BIN': meson.project_build_root()})
+foreach name : ['undo', 'undo_warnings']
+  test(name, find_program('clients' / name + '.py'), suite: 'integration', timeout: 600, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
 
 large_deletes = find_program('clients/large_deletes.py')
 foreach name : ['Atomic', 'Limits', 'FullDisk']

@@ -3,9 +3,11 @@
 #include "common/config/moment.h"
 #include "common/text.h"
 #include "repl/client/request.h"
+#include "repl/client/undoable.h"
 #include "repl/commands/history/diff.h"
 #include "repl/commands/history/log.h"
 #include "repl/commands/history/undo.h"
+#include "repl/commands/history/undo_notes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,6 +23,8 @@ struct version {
  * one before the last change, which may have deleted the key. */
 struct versions {
     struct version older, newer;
+    const char *at; /* the moment of `older`; NULL: it is `before` */
+    char before[32];
 };
 
 static void versions_free(struct versions *versions)
@@ -51,19 +55,18 @@ static int fetch(const struct invocation *invocation, const char *at, struct ver
 static int versions_fetch(const struct invocation *invocation, struct versions *versions)
 {
     const struct word *words = invocation->words;
-    const char *at = invocation->words_count > 2 ? words[2].bytes : invocation->options->at;
-    char before[32];
+    versions->at = invocation->words_count > 2 ? words[2].bytes : invocation->options->at;
     int exit_code =
         fetch(invocation, invocation->words_count > 3 ? words[3].bytes : NULL, &versions->newer);
     if (exit_code)
         return exit_code;
-    if (at)
-        return fetch(invocation, at, &versions->older);
+    if (versions->at)
+        return fetch(invocation, versions->at, &versions->older);
     uint64_t changed = strtoull(versions->newer.revision, NULL, 10);
     if (!changed && (exit_code = log_find_newest(invocation, &changed)))
         return exit_code;
-    snprintf(before, sizeof(before), "%" PRIu64, changed - 1);
-    return fetch(invocation, before, &versions->older);
+    snprintf(versions->before, sizeof(versions->before), "%" PRIu64, changed - 1);
+    return fetch(invocation, versions->before, &versions->older);
 }
 
 /* ---- comparing ---- */
@@ -148,6 +151,38 @@ static int restore(const struct invocation *invocation, const struct version *ve
     return exit_code ? exit_code : print_ok(invocation);
 }
 
+/* The plan only serves the notes, so its failure does not prevent the revert. */
+static void print_notes(const struct invocation *invocation, const struct versions *versions)
+{
+    struct undo_plan plan = {.invocation = invocation,
+                             .patterns = {{.text = invocation->words[1]}},
+                             .patterns_count = 1};
+    invocation->session->is_muted = true;
+    int exit_code = undo_plan_make(&plan, versions->at ? versions->at : versions->before);
+    invocation->session->is_muted = false;
+    bool writes = !is_same(&versions->older, &versions->newer);
+    if (exit_code && writes)
+        WARN(invocation, "cannot read the key's changes; if it has a lease or TTL, it loses that");
+    if (!exit_code && writes)
+        undo_note_keys(&plan);
+    if (!exit_code && versions->at)
+        undo_note_moment(&plan, versions->at);
+    undo_plan_free(&plan);
+}
+
+/* Without the program diff, the command does not show what it changes. */
+static int show_and_restore(const struct invocation *invocation, const struct versions *versions)
+{
+    struct replaced replaced = {1, invocation->words[1].length + versions->newer.value.length};
+    if (!invocation->options->json || invocation->options->dry_run)
+        (void)print_difference(invocation, &versions->newer, &versions->older);
+    print_notes(invocation, versions);
+    int exit_code = undoable_check(invocation, replaced);
+    if (exit_code || invocation->options->dry_run)
+        return exit_code;
+    return restore(invocation, &versions->older, &versions->newer);
+}
+
 /* Without patterns, a second operand is the moment. */
 static int revert_many(const struct invocation *invocation)
 {
@@ -170,8 +205,7 @@ static int check_literal_operands(const struct invocation *invocation)
         return FAIL(invocation, EXIT_CODE_USAGE,
                     "several patterns need --deleted, --author or --glob; nothing was changed");
     if (memchr(words[1].bytes, '*', words[1].length))
-        (void)FAIL(invocation, EXIT_CODE_OK,
-                   "warning: * is a wildcard only with --deleted, --author or --glob");
+        WARN(invocation, "* is a wildcard only with --deleted, --author or --glob");
     return EXIT_CODE_OK;
 }
 
@@ -181,7 +215,6 @@ static bool looks_like_many(const struct word *key)
            (key->length && memchr("/:", key->bytes[key->length - 1], 2));
 }
 
-/* Without the program diff, the command does not show what it changes. */
 int command_revert(const struct invocation *invocation)
 {
     struct versions versions = {0};
@@ -200,12 +233,10 @@ int command_revert(const struct invocation *invocation)
                          "no such key, then or now: for many keys, add --deleted, --author, "
                          "--glob or --prefix");
     } else if (!exit_code && is_same(&versions.older, &versions.newer)) {
+        print_notes(invocation, &versions);
         exit_code = FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
     } else if (!exit_code) {
-        if (!invocation->options->json || invocation->options->dry_run)
-            (void)print_difference(invocation, &versions.newer, &versions.older);
-        if (!invocation->options->dry_run)
-            exit_code = restore(invocation, &versions.older, &versions.newer);
+        exit_code = show_and_restore(invocation, &versions);
     }
     versions_free(&versions);
     return exit_code;

@@ -7,7 +7,8 @@
 
 #include "common/text.h"
 #include "repl/client/listing.h"
-#include "repl/commands/history/undo_plan.h"
+#include "repl/client/undoable.h"
+#include "repl/commands/history/undo_notes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -148,18 +149,17 @@ static int check_patterns(const struct undo_plan *plan)
     return exit_code;
 }
 
-static void warn_of_newer_values(const struct undo_plan *plan)
+static int check_undoable(const struct undo_plan *plan)
 {
-    const struct options *options = plan->invocation->options;
-    size_t count = 0;
-    for (size_t i = 0; i < plan->count; i++)
-        count += plan->keys[i]->verdict == UNDO_WRITE && plan->keys[i]->has_several_authors;
-    if (count && options->deleted && !options->author)
-        (void)FAIL(
-            plan->invocation, EXIT_CODE_OK,
-            "warning: other clients changed %zu of these keys before the deletion; to restore "
-            "their values, use a later moment, or name who deleted them with --author",
-            count);
+    struct replaced replaced = {0};
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct undo_key *key = plan->keys[i];
+        if (key->verdict == UNDO_WRITE) {
+            replaced.keys++;
+            replaced.bytes += key->change.key.length + key->value_bytes;
+        }
+    }
+    return undoable_check(plan->invocation, replaced);
 }
 
 /* ---- writing ---- */
@@ -259,13 +259,16 @@ static int run(struct undo *undo, const char *at)
         exit_code = print_plan(undo);
     if (exit_code)
         return exit_code;
+    undo_note_keys(&undo->plan);
+    undo_note_moment(&undo->plan, at);
     if (!fill_batch(undo, 0, &end))
         return FAIL(invocation, EXIT_CODE_OK, "nothing to do: %s",
                     !undo->has_patterns ? "the keys are the same"
                     : undo->skipped     ? "only skipped keys remain"
                                         : "the keys have been restored");
-    warn_of_newer_values(&undo->plan);
     exit_code = announce(undo);
+    if (!exit_code)
+        exit_code = check_undoable(&undo->plan);
     if (exit_code || invocation->options->dry_run)
         return exit_code;
     exit_code = write_batches(undo);

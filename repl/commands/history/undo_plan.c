@@ -1,6 +1,5 @@
 #include "repl/commands/history/undo_plan.h"
 
-#include "common/config/moment.h"
 #include "repl/client/changes.h"
 #include "repl/client/listing.h"
 
@@ -9,9 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct replay {
-    const struct undo_plan *plan;
+    struct undo_plan *plan;
+    bool is_clock_time; /* the moment is neither a revision nor an age */
     unsigned pattern;   /* whose changes are being read */
     void *tree;         /* of struct undo_key */
     struct buffer keys; /* pointers to the same */
@@ -70,17 +71,34 @@ static bool is_old_state(const struct undo_key *key, bool exists, const struct j
                           (struct bytes){value->bytes, value->length});
 }
 
-static void note_author(struct undo_key *key, const struct record *record)
+static void note_author(struct undo_key *key, const struct record *record, bool replaces_old)
 {
     struct buffer name = {0};
     record_append_author(record, &(struct display){0}, &name);
     buffer_append(&name, "", 1);
     bool is_other = key->author && strcmp(key->author, (char *)name.bytes) != 0;
-    key->has_several_authors = (key->has_several_authors || is_other) &&
-                               !is_old_state(key, record->previous.exists, &record->previous.value);
+    key->has_several_authors = (key->has_several_authors || is_other) && !replaces_old;
     free(key->author);
     key->author = memcpy(memory_new(name.length), name.bytes, name.length);
     buffer_free(&name);
+}
+
+/* The server rounds times down to the second. To undo a deletion, its own time is the right moment. */
+static void note_time(const struct replay *replay, const struct record *record)
+{
+    struct undo_plan *plan = replay->plan;
+    char text[MOMENT_BYTES];
+    struct moment time;
+    if (!record->time.length)
+        return;
+    snprintf(text, sizeof(text), "%.*s", (int)record->time.length,
+             (const char *)record->time.bytes);
+    if (!moment_parse(text, &time))
+        return;
+    plan->first_ms = plan->first_ms ? MIN(plan->first_ms, time.value) : time.value;
+    if (replay->is_clock_time && time.value == plan->moment.value &&
+        !(record->is_deleted && plan->invocation->options->deleted))
+        plan->same_second_revision = MAX(plan->same_second_revision, record->revision);
 }
 
 /* The verdict if this change is the last one of the key. */
@@ -121,7 +139,12 @@ static void on_change(void *context, const struct record *record)
     } else if (is_by_author && !key->is_by_author) { /* go back only to what the others wrote */
         aim_at_previous(key, record);
     }
-    note_author(key, record);
+    bool replaces_old = is_old_state(key, record->previous.exists, &record->previous.value);
+    note_author(key, record, replaces_old);
+    note_time(replay, record);
+    key->revision = record->revision;
+    key->newer_revision = replaces_old ? 0 : record->previous.revision;
+    key->value_bytes = record->value.length;
     key->is_by_author = is_by_author;
     key->was_selected |= is_selected;
     key->change.revision = record->is_deleted ? 0 : record->revision;
@@ -182,7 +205,6 @@ static int judge_leases(struct undo_plan *plan)
     enum undo_verdict verdict = UNDO_WRITE;
     uint64_t judged = 0;
     int exit_code = EXIT_CODE_OK;
-    qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_key);
     for (unsigned p = 0; !exit_code && p < plan->patterns_count; p++)
         exit_code = compare_leases(plan, p);
     qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_lease);
@@ -197,21 +219,45 @@ static int judge_leases(struct undo_plan *plan)
         judged = key->change.lease;
         key->verdict = verdict;
     }
+    qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_key);
+    return exit_code;
+}
+
+/* Without patterns, keys are restored without an expiry. A single key also returns if it has expired. */
+static int drop_leases(const struct undo_plan *plan)
+{
+    bool is_key = !plan->patterns->is_prefix;
+    struct listing now = {.invocation = plan->invocation,
+                          .prefix = plan->patterns->text,
+                          .keys_only = true,
+                          .leases = true,
+                          .limit = is_key};
+    int exit_code = EXIT_CODE_OK;
+    for (size_t i = 0; !exit_code && i < plan->count; i++) {
+        struct undo_key *key = plan->keys[i];
+        uint64_t revision = 0;
+        if (key->change.is_delete || (key->verdict != UNDO_WRITE && !is_key))
+            continue;
+        if (key->change.revision && !key->change.lease)
+            exit_code = listing_seek(&now, buffer_bytes(&key->change.key), &revision);
+        key->loses_expiry = key->change.lease || (revision && now.record.lease);
+        key->change.lease = 0;
+    }
+    listing_free(&now);
     return exit_code;
 }
 
 /* ---- the plan ---- */
 
-static int find_revisions(struct changes *changes, const char *at)
+static int find_revisions(struct changes *changes, const char *at, struct moment *ret_moment)
 {
     const struct invocation *invocation = changes->invocation;
-    struct moment moment;
     uint64_t oldest = 0;
     int exit_code = changes_find_revision(invocation, changes->prefix, NULL, &changes->until, NULL);
     if (exit_code)
         return exit_code;
-    if (moment_parse(at, &moment) && moment.kind == MOMENT_REVISION &&
-        moment.value > changes->until)
+    if (moment_parse(at, ret_moment) && ret_moment->kind == MOMENT_REVISION &&
+        ret_moment->value > changes->until)
         return FAIL(invocation, EXIT_UNAVAILABLE,
                     "revision %s is in the future: the current one is %" PRIu64, at,
                     changes->until);
@@ -233,14 +279,15 @@ static void keep(void *key)
 int undo_plan_make(struct undo_plan *plan, const char *at)
 {
     const struct invocation *invocation = plan->invocation;
-    struct replay replay = {.plan = plan};
+    struct replay replay = {.plan = plan, .is_clock_time = strchr(at, ':')};
     struct buffer prefix = {0};
     struct changes changes = {.invocation = invocation,
                               .prefix = pattern_prefix(plan->patterns, &prefix),
-                              .query = "&previous=true&authors=true",
+                              .is_key = !plan->patterns->is_glob && !plan->patterns->is_prefix,
+                              .query = "&previous=true&authors=true&times=true",
                               .on_change = on_change,
                               .context = &replay};
-    int exit_code = find_revisions(&changes, at);
+    int exit_code = find_revisions(&changes, at, &plan->moment);
     for (; !exit_code && replay.pattern < plan->patterns_count; replay.pattern++) {
         changes.prefix = pattern_prefix(&plan->patterns[replay.pattern], &prefix);
         exit_code = changes_read(&changes, NULL);
@@ -248,17 +295,13 @@ int undo_plan_make(struct undo_plan *plan, const char *at)
     buffer_free(&prefix);
     tdestroy(replay.tree, keep);
     plan->revision = changes.after;
+    plan->current_revision = changes.until;
     plan->keys = (struct undo_key **)replay.keys.bytes;
     plan->count = replay.keys.length / sizeof(struct undo_key *);
     if (exit_code || !plan->count)
         return exit_code;
-    if (options_have_patterns(invocation->options))
-        exit_code = judge_leases(plan);
-    else /* a plain --prefix restores keys without their expiry */
-        for (size_t i = 0; i < plan->count; i++)
-            plan->keys[i]->change.lease = 0;
     qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_key);
-    return exit_code;
+    return plan->patterns->is_glob ? judge_leases(plan) : drop_leases(plan);
 }
 
 void undo_plan_free(struct undo_plan *plan)

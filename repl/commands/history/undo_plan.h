@@ -3,6 +3,7 @@
  * one old value for each key that has. */
 #pragma once
 
+#include "common/config/moment.h"
 #include "repl/client/batch.h"
 #include "repl/commands/history/pattern.h"
 
@@ -26,11 +27,15 @@ struct undo_key {
     struct change change; /* restores the old state, if the key has not changed since the plan */
     unsigned pattern;     /* the first one that matches */
     enum undo_verdict verdict;
+    uint64_t revision;        /* of its last change */
+    uint64_t newer_revision;  /* of the value that this has replaced; 0: it equals the old value */
+    size_t value_bytes;       /* of its present value */
     char *author;             /* of its last change, escaped */
     bool is_by_author;        /* --author selects that change */
     bool was_selected;        /* the options select one of its changes */
     bool has_several_authors; /* since it last had the old value */
     bool had_own_ttl;
+    bool loses_expiry; /* it had or has one, and is written without */
 };
 
 struct undo_plan {
@@ -39,8 +44,12 @@ struct undo_plan {
     struct pattern patterns[REPL_WORDS_MAX];
     unsigned patterns_count;
     /* Set here. */
-    uint64_t revision;      /* of the moment */
-    struct undo_key **keys; /* in the order of the patterns, and then of the keys */
+    struct moment moment;
+    uint64_t revision; /* of the moment */
+    uint64_t current_revision;
+    uint64_t first_ms;             /* the time of the first change since; 0: unknown */
+    uint64_t same_second_revision; /* the last change with the moment's time in "log"; 0: none */
+    struct undo_key **keys;        /* in the order of the patterns, and then of the keys */
     size_t count;
 };
 

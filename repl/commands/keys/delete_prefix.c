@@ -2,6 +2,7 @@
 
 #include "repl/client/record.h"
 #include "repl/client/request.h"
+#include "repl/client/undoable.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -76,7 +77,11 @@ static int delete_range(struct deletion *deletion)
 int delete_prefix(const struct invocation *invocation)
 {
     struct deletion deletion = {invocation, &invocation->session->client.answer};
-    int exit_code = delete_range(&deletion);
+    /* The server refuses an empty prefix. */
+    int exit_code =
+        invocation->words[1].length ? undoable_check_prefix(invocation, invocation->words[1]) : 0;
+    if (!exit_code)
+        exit_code = delete_range(&deletion);
     while (!exit_code && !deletion.is_done) {
         exit_code = find_end(&deletion);
         if (!exit_code)

@@ -265,8 +265,10 @@ START_TEST(test_history_restores_a_folder)
     check_script("values() { sed '$d; s/,\"revision.*//' $1; }\n"
                  "R export f/ > $T.after; values $T.before > $T.1; values $T.after | cmp - $T.1",
                  "");
-    check_script("R revert --prefix f/ --at \"$(cat $T)\" 2>&1",
-                 "conure-repl: revert: nothing to do: the keys are the same\n");
+    check_script(
+        "R revert --prefix f/ --at \"$(cat $T)\" > $T.said 2>&1 && sed 's/\".* means revision "
+        ".*/MOMENT/' $T.said",
+        "conure-repl: revert: MOMENT\nconure-repl: revert: nothing to do: the keys are the same\n");
     cluster_free(&cluster);
 }
 END_TEST

@@ -124,19 +124,29 @@ END_TEST
 
 /* ---- revert ---- */
 
+/* A revert works even if the server refuses what its notes need. This row ends each table. */
+#define OTHER_READS                                                                                \
+    {"GET /", "403 Forbidden", ""},                                                                \
+    {                                                                                              \
+        NULL                                                                                       \
+    }
+#define NO_NOTES                                                                                   \
+    "conure-repl: revert: warning: cannot read the key's changes; if it has a lease or TTL, it "   \
+    "loses that\n"
+
 START_TEST(test_revert_writes_only_if_nobody_else_did)
 {
     static const struct row rows[] = {
         {"GET /kv?key=k ", OK_AT("12"), "bad"},     {"GET /kv?key=k&at=11 ", OK_AT("8"), "good"},
         {"GET /kv?key=k&at=2 ", MISSING},           {"GET /kv?key=gone ", MISSING},
         {"GET /kv?key=gone&at=5 ", OK_AT("5"), ""}, {"PUT /kv", OK_AT("13"), "OK\n"},
-        {"DELETE /kv", OK_AT("14"), "OK\n"},        {NULL}};
+        {"DELETE /kv", OK_AT("14"), "OK\n"},        OTHER_READS};
     expect(rows, "revert k", 0,
-           "--- k at revision 12\n+++ k at revision 8\n@@ -1 +1 @@\n-bad\n+good\nOK\n");
+           "--- k at revision 12\n+++ k at revision 8\n@@ -1 +1 @@\n-bad\n+good\n" NO_NOTES "OK\n");
     expect_write("PUT /kv?key=k ", "If-Match: \"12\"\r\n", "good");
-    expect(rows, "revert k 2 --json", 0, "{\"ok\":true,\"revision\":14}\n");
+    expect(rows, "revert k 2 --json", 0, NO_NOTES "{\"ok\":true,\"revision\":14}\n");
     expect_write("DELETE /kv?key=k ", "If-Match: \"12\"\r\n", "");
-    expect(rows, "revert gone 5", 0, "OK\n");
+    expect(rows, "revert gone 5", 0, NO_NOTES "OK\n");
     expect_write("PUT /kv?key=gone ", "If-None-Match: *\r\n", "");
 }
 END_TEST
@@ -151,11 +161,11 @@ START_TEST(test_revert_restores_a_deleted_key)
                                       {"GET /kv?key=gone&at=29 ", OK_AT("3"), "v\n"},
                                       {"GET /kv?key=gone ", MISSING},
                                       {"PUT /kv", OK_AT("31"), "OK\n"},
-                                      {NULL}};
+                                      OTHER_READS};
     expect(rows, "diff gone", 0,
            "--- gone at revision 3\n+++ gone does not exist\n@@ -1 +0,0 @@\n-v\n");
     expect(rows, "revert gone", 0,
-           "--- gone does not exist\n+++ gone at revision 3\n@@ -0,0 +1 @@\n+v\nOK\n");
+           "--- gone does not exist\n+++ gone at revision 3\n@@ -0,0 +1 @@\n+v\n" NO_NOTES "OK\n");
     expect_write("PUT /kv?key=gone ", "If-None-Match: *\r\n", "v\n");
 }
 END_TEST
@@ -167,11 +177,11 @@ START_TEST(test_revert_that_is_not_possible_changes_nothing)
         {"GET /kv?key=k&at=5 ", OK_AT("5"), "same"},
         {"GET /kv?key=k&at=6 ", OK_AT("6"), "other"},
         {"PUT /kv", "412 Precondition Failed", "{\"detail\":\"the condition does not hold\"}"},
-        {NULL}};
+        OTHER_READS};
     expect(rows, "revert k 5", 0, "conure-repl: revert: nothing to do: the value is the same\n");
-    ck_assert_uint_eq(server.requests_count, 2);
+    ck_assert_uint_eq(server.requests_count, 3);
     expect(rows, "revert k 6 --json", 4,
-           "conure-repl: revert: the condition does not hold (HTTP 412)\n");
+           NO_NOTES "conure-repl: revert: the condition does not hold (HTTP 412)\n");
     expect(rows, "revert k 6 --at 5", 2,
            "conure-repl: revert: use either REVISION or --at; nothing was changed\n");
     ck_assert_uint_eq(server.requests_count, 0);

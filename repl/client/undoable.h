@@ -1,0 +1,16 @@
+/* Checks, before the first write of a command, whether the history can keep what the command replaces
+ * or deletes. If that is in doubt, it prints a warning, and on a terminal asks whether to go on.
+ * Scripts only get the warning. httpd/console/core/undoable.js has the same rule.
+ *
+ * The functions return an exit code after an error was printed. Nothing must be written then. */
+#pragma once
+
+#include "repl/client/session.h"
+
+struct replaced {
+    uint64_t keys, bytes; /* the length of these keys and of their present values */
+};
+
+int undoable_check(const struct invocation *invocation, struct replaced replaced);
+/* For the deletion of all keys below a prefix. */
+int undoable_check_prefix(const struct invocation *invocation, struct word prefix);

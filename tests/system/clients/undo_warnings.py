@@ -1,0 +1,166 @@
+#!/usr/bin/python3
+"""What revert and delete --prefix say or ask before they write.
+
+usage: CONURE_BIN=BUILD undo_warnings.py [CLASS[.TEST]]
+"""
+import contextlib
+import os
+import pty
+import re
+import shlex
+
+from support.lib.testing import run_tests
+from support.lib.timing import wait_for
+from system.clients import undo
+
+MIB = 1 << 20
+QUESTION = "Go on? [y/N] "
+
+
+class Notes(undo.Case):
+    def test_moment(self):
+        at = self.change("alice", {"k": "old"})
+        self.change("alice", {"k": "new"})
+        time = self.shell("log", self.prefix + "k").stdout.split("\t")[1]
+        for options in [], ["--prefix"], ["--glob", "--json"], ["--author=token:alice"]:
+            done = self.revert("k", at, "--dry-run", *options)
+            self.assertRegex(done.stderr, rf'"{at}" means revision {at} of \d+: the state until {time}, \w+ ago\n')
+            self.assertNotIn("warning", done.stderr)
+            self.assertNotIn("means", done.stdout)
+        self.assertEqual(self.shell("revert", self.prefix + "k").stderr, "")
+
+    def test_time_from_the_log(self):
+        def write(value):
+            return self.change("alice", {"k": value}), self.shell("log", self.prefix + "k").stdout.split("\t")[1]
+
+        def logged_time_is_earlier():
+            """Rarely, a change is dated with a full second."""
+            nonlocal good, time
+            good, time = write("good")
+            return time > first and self.get(f"/kv?prefix={self.prefix}&at={time}")[0]["revision"] < good
+        good, time, first = 0, "", write("outdated")[1]
+        wait_for("a later second", logged_time_is_earlier)
+        wait_for("another one", lambda: self.change("bob", {"clock": ""}) and
+                 self.shell("log", self.prefix + "clock").stdout.split("\t")[1] > time)
+        write("bad")
+        for options in [], ["--prefix"], ["--glob"]:
+            self.assertRegex(self.revert("k", time, "--dry-run", *options).stderr,
+                             rf"the state at {time},.*\n.*warning: that is before the changes.* --at {good}\n")
+            self.assertNotIn("warning", self.revert("k", time.replace("Z", ".999Z"), "--dry-run", *options).stderr)
+
+    def test_older_values_and_their_commands(self):
+        rotated = ["password", "it's $x *\\", "a\n'\\\0", "folder/", "'" * 900]
+        at = self.change("alice", dict.fromkeys([*rotated, "same"], "first"))
+        self.lose(dict.fromkeys(rotated, "last") | {"same": "first"})
+        commands = re.findall("older value than its last.* run: (.*)", self.revert("*", at, "--deleted").stderr)
+        self.assertEqual((len(commands), set(self.texts().values())), (len(rotated), {"first"}))
+        for command in commands:
+            self.shell(*shlex.split(command))
+        self.assertEqual(self.texts(), dict.fromkeys(rotated, "last") | {"same": "first"})
+
+    def test_deleters(self):
+        at = self.change("root", dict.fromkeys("abc", "v"))
+        first, last = self.change("alice", {"c": None}), self.change("alice", {"a": None})
+        self.assertIn(f"revert: token:alice has deleted 2 of these keys, at revision {first} to {last}\n",
+                      self.revert("*", at, "--deleted", "--dry-run").stderr)
+        self.change("bob", {"b": None})
+        found = re.findall(r"warning: (\S+) has deleted (\d).* add (.*)",
+                           self.revert("*", at, "--deleted", "--dry-run").stderr)
+        self.assertEqual([each[:2] for each in found], [("token:alice", "2"), ("token:bob", "1")])
+        self.revert("*", at, "--deleted", *shlex.split(found[0][2]))
+        self.assertEqual(list(self.texts()), ["a", "c"])
+
+    def test_leases(self):
+        def detached(*words):
+            return re.findall(r"/(\w+)' is written without its lease", self.revert(*words, "--dry-run").stderr)
+        lease = int(self.shell("lease", "create", "1h").stdout)
+        self.change("root", {"both": "old", "gone": "old", "same": "old"}, lease=lease)
+        at = self.change("root", {"now": "old", "no": "old", "ttl": "old"})
+        self.change("root", {"both": "new", "now": "new", "gone": None, "created": "new", "same": "old"}, lease=lease)
+        self.change("root", {"ttl": "new"}, ttl="1h")
+        self.change("root", {"no": "new"})
+        keys = "both created gone no now same ttl".split()
+        for options in [], ["--prefix"]:
+            self.assertEqual({name for key in keys for name in detached(key, at, *options)},
+                             {"both", "gone", "now", "ttl"})
+        self.assertEqual(detached("no", at) + detached("*", at, "--glob"), [])
+        advice = re.search(r"--glob --at (\d+)", self.shell("revert", self.prefix + "both").stderr)
+        self.assertNotIn("lease", self.records()[b"both"])
+        self.revert("both", advice[1], "--glob")
+        self.assertEqual(self.records()[b"both"]["lease"], lease)
+
+
+class SmallHistory(undo.Case):
+    flags = ("--history=1MiB",)
+
+    def on_terminal(self, line, *steps):
+        """Types each step's text after its prompt. Returns the exit code and the output."""
+        pid, terminal = pty.fork()
+        if not pid:
+            os.execvpe("sh", ["sh", "-c", line], {"PATH": f"{self.node.build}:{os.defpath}", "HOME": self.folder,
+                                                  "CONURE_SERVER": self.server, "CONURE_TOKEN": self.token})
+        output, seen, steps = "", 0, list(steps)
+        with contextlib.suppress(OSError), open(terminal, "r+b", buffering=0) as file:
+            while text := file.read(65536):
+                output += text.decode()
+                if steps and steps[0][0] in output[seen:]:
+                    seen = len(output)
+                    file.write(steps.pop(0)[1].encode())
+                self.assertNotIn(QUESTION, output[seen:])
+        self.assertEqual(steps, [], output)
+        return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), output
+
+    def fill(self, count=3, size=MIB - 1):
+        """Returns the revision before."""
+        return self.change("alice", {f"{i:05}": os.urandom(size).hex()[:size] for i in range(count)}) - 1
+
+    def test_question(self):
+        at = self.fill()
+        delete = f"delete {self.prefix} --prefix"
+        with self.unchanged():
+            for command, answer in ((delete, "n\n"), (f"revert {self.prefix} --glob --at {at}", "\n"),
+                                    (f"revert {self.prefix} --prefix --at {at}", "\x04"),
+                                    (f"revert {self.prefix}00000 --json", "yes, but not now\n")):
+                status, output = self.on_terminal(f"conure-repl {command}", (QUESTION, answer))
+                self.assertEqual(status, 1)
+                self.assertRegex(output, "(?s)this probably cannot be undone.* keeps 1.0 MiB.*nothing was changed")
+            self.on_terminal("conure-repl", ("> ", delete + "\n"), (QUESTION, "n\n"), ("> ", "exit\n"))
+            self.assertIn("cannot be undone",
+                          self.on_terminal(f"conure-repl revert {self.prefix} --glob --at {at} --dry-run")[1])
+        self.assertEqual(self.on_terminal(f"conure-repl {delete}", (QUESTION, "y\n"))[0], 0)
+        self.assertEqual(self.records(), {})
+
+    def test_scripts_are_only_warned(self):
+        for line in "conure-repl {} --yes", "conure-repl {} </dev/null", "x=$(conure-repl {})", "echo {} | conure-repl":
+            self.fill()
+            status, output = self.on_terminal(line.format(f"delete {self.prefix} --prefix"))
+            self.assertEqual((status, "cannot be undone" in output, self.records()), (0, True, {}))
+
+    def test_both_sides_of_the_limit(self):
+        """The largest change without a warning can be undone, even if its values waste half of their pages."""
+        for size in 0, 1100, 2000, 4097, 41_000:
+            length = len(self.prefix) + 5 + size
+            count = int(0.9 * MIB / (length + min(length, 4096) + 32))
+            for command in "delete {} --prefix", "revert {} --prefix --at {}":
+                words = command.format(self.prefix, self.change("alice", {"00000": None})).split()
+                self.fill(count + 1, size)
+                self.assertIn("possibly cannot", self.shell(*words).stderr)
+                words = command.format(self.prefix, self.change("alice", {"00000": None})).split()
+                at = self.fill(count, size) + 1
+                before = self.shell("scan", self.prefix).stdout
+                self.assertNotIn("warning", self.shell(*words).stderr)
+                wait_for("the history is trimmed", lambda: self.get("/status")[0]["history_bytes"] <= MIB)
+                self.revert("*", at, "--deleted")
+                self.assertEqual(self.shell("scan", self.prefix).stdout, before)
+                self.shell("delete", self.prefix, "--prefix")
+
+    def test_rights(self):
+        self.fill()
+        self.token = self.node.shell("token", "create", "other", "--write", "other/")
+        self.assertEqual(self.shell("delete", self.prefix, "--prefix", status=1).stderr.count("\n"), 1)
+        self.token = self.node.shell("token", "create", "own", "--read", self.prefix, "--write", self.prefix)
+        self.assertIn("cannot be undone", self.shell("delete", self.prefix, "--prefix").stderr)
+
+
+if __name__ == "__main__":
+    run_tests()
