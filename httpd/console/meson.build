@@ -30,6 +30,7 @@ console_sources = [
   'core/strings.js',
   'core/time.js',
   'core/undo.js',
+  'core/undoable.js',
   'core/units.js',
   'core/usage.js',
   'core/write.js',

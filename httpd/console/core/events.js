@@ -112,14 +112,14 @@ export async function revisionAt(at, prefix = '') {
 
 const isSame = (a, b) => a && b && (a.revision === b.revision || (a.bytes && b.bytes && isEqual(a.bytes, b.bytes)));
 
-/** The keys that are different now, of {prefix} or {key}: {key, old, now, isExpired, time}. `old` and `now` are {revision,
- * bytes}, or null if there was or is no such key. The time is that of the last change. */
+/** The keys that are different now, of {prefix} or {key}: {key, old, now, isExpired, time, firstTime}. `old` and `now` are
+ * {revision, bytes}, or null if there was or is no such key. The times are those of its last and first change. */
 export async function differencesSince(revision, where, options) {
   const found = new Map();
   await readChanges({...where, from: revision + 1}, change => {
     const {key, isExpired, time} = change;
-    const old = found.has(key) ? found.get(key).old : change.previous;
-    found.set(key, {key, old, now: change.isDeleted ? null : change, isExpired, time});
+    const {old, firstTime} = found.get(key) ?? {old: change.previous, firstTime: time};
+    found.set(key, {key, old, now: change.isDeleted ? null : change, isExpired, time, firstTime});
   }, options);
   return [...found.values()].filter(({old, now}) => (old || now) && !isSame(old, now));
 }

@@ -6,6 +6,7 @@ import {showDifference} from './diff.js';
 import {h} from './dom.js';
 import {askForLostTtl, readFormerLeases} from './expiry.js';
 import {keysText, offerUndo} from './undo.js';
+import {undoWarning} from './undoable.js';
 import {writeAll} from './write.js';
 
 const SHOWN_MAX = 100;
@@ -50,8 +51,8 @@ async function leasesOfDeleted(differences) {
   return leases;
 }
 
-/** Restores `old`, where the key is still `now`. A key that exists keeps its present expiry. */
-export async function restore(differences) {
+/* Restores `old`, where the key is still `now`. A key that exists keeps its present expiry. */
+async function write(differences) {
   const leases = await leasesOfDeleted(differences);
   const done = await writeAll(differences.map(({key, old, now}) =>
     ({key, bytes: old?.bytes ?? null, revision: now?.revision ?? 0, lease: leases.get(key), before: now})));
@@ -64,14 +65,24 @@ export async function restore(differences) {
     notify(text);
 }
 
-/** The same after a summary. Returns whether the user has agreed. */
-export async function askToRestore(title, differences) {
+const warningOf = differences => undoWarning({keys: differences.length,
+  bytes: differences.reduce((sum, {key, now}) => sum + key.length + (now?.bytes?.length ?? 0), 0)});
+
+/** Restores at once, unless that could not be undone. */
+export async function restore(differences) {
+  await (await warningOf(differences) ? askToRestore('Restore', differences) : write(differences));
+}
+
+/** Restores after a summary, which begins with the texts in `notes`. Returns whether the user has agreed. */
+export async function askToRestore(title, differences, notes = []) {
   if (!differences.length) {
     notify('There is nothing to restore: everything is as it was.');
     return false;
   }
-  const answer = await ask(title, describe(differences), [{value: 'restore', text: 'Restore', kind: 'primary'}]);
+  const warning = await warningOf(differences);
+  const answer = await ask(title, [warning, ...notes.map(note => note && h('p', {}, note)), ...describe(differences)],
+    [{value: 'restore', text: warning ? 'Restore anyway' : 'Restore', kind: warning ? 'danger' : 'primary'}]);
   if (answer)
-    await restore(differences);
+    await write(differences);
   return Boolean(answer);
 }

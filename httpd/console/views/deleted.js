@@ -13,7 +13,7 @@ import {askToRestore} from '../core/restore.js';
 import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
 
-const PAGE = 30;
+const PAGE = 30, NAMED_MAX = 10;
 const ADDED_MAX = 100000; // keys that are deleted while the list is shown; then it begins again, to free memory
 const TOGETHER_MS = 60e3; // keys of a folder that were deleted one after the other
 
@@ -55,14 +55,26 @@ async function missingKeys({keys}) {
   return missing;
 }
 
+const nameOfAuthor = author => author ? readable(keyOfText(author)) : 'an unknown client';
+
+function deletersText(differences) {
+  const counts = new Map();
+  differences.forEach(({author}) => counts.set(author, (counts.get(author) ?? 0) + 1));
+  return `Deleted by ${[...counts].map(([author, count]) => `${nameOfAuthor(author)} (${keysText(count)})`).join(', ')}.`;
+}
+
 async function restoreGroup(group) {
-  const missing = await missingKeys(group), found = new Map();
-  const {folder: prefix, first: from, last: until} = group;
-  await readChanges({prefix, from, until, event: 'delete'}, ({key, previous}) => {
-    if (missing.has(key))
-      found.set(key, {key, old: previous, now: null});
+  const missing = await missingKeys(group), found = new Map(), again = new Map();
+  const {folder: prefix, first: from, last} = group;
+  await readChanges({prefix, from, event: 'delete', authors: true}, ({key, revision, author, previous}) => {
+    if (missing.has(key) && revision <= last)
+      found.set(key, {key, old: previous, now: null, author});
+    else if (missing.has(key))
+      again.set(key, `${readable(key)} by ${nameOfAuthor(author)}`);
   });
-  return askToRestore(`Restore ${nameOf(group)}`, [...found.values()]);
+  const differences = [...found.values()], named = [...again.values()].slice(0, NAMED_MAX).join(', ');
+  return askToRestore(`Restore ${nameOf(group)}`, differences, [deletersText(differences), named &&
+    `Written and deleted again later: ${keysText(again.size)}, such as ${named}. A later row has the last value.`]);
 }
 
 /* ---- the list ---- */

@@ -8,6 +8,7 @@ import {countKeys, countReadable} from '../core/folder.js';
 import {follow} from '../core/follow.js';
 import {timeText} from '../core/time.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
+import {undoWarningOfFolder} from '../core/undoable.js';
 import {openContents} from './contents.js';
 import {askToCopy} from './copying.js';
 import {exportFolder, importFolder} from './transfer.js';
@@ -42,6 +43,7 @@ async function askToDelete(prefix) {
   const input = h('input', {id: 'folder-name', autocomplete: 'off', spellcheck: 'false'});
   const answer = ask(`Delete ${keysText(count)}?`, [
     h('p', {}, 'All keys that begin with ', h('strong', {class: 'mono'}, name), ' will be deleted.'),
+    await undoWarningOfFolder(prefix),
     h('label', {for: 'folder-name'}, 'To confirm, enter this name'), input,
   ], [{value: 'delete', text: `Delete ${keysText(count)}`, kind: 'danger', isDisabled: true}]);
   const button = input.form.querySelector('.danger');

@@ -8,7 +8,7 @@ import {fill, h} from '../core/dom.js';
 import {differencesSince, revisionAt} from '../core/events.js';
 import {chosenBy} from '../core/folder.js';
 import {askToRestore, restore} from '../core/restore.js';
-import {ago} from '../core/time.js';
+import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
 
 const SHOWN_MAX = 200;
@@ -39,7 +39,14 @@ function lineOf(difference, at) {
     ` ${isRestorable(difference) ? kind : 'expired'} ${time ? ago(time) : ''}`);
 }
 
-function showFolder(place, prefix, differences, at) {
+/* Most revisions change none of the keys, so a revision is dated by the next one that does. */
+function momentText(at, revision, [{firstTime}]) {
+  const isRevision = Number(at) === revision, time = isRevision ? firstTime : new Date(at);
+  return `This goes back to revision ${revision}` +
+    (time?.getTime() ? `: the state ${isRevision ? 'until' : 'at'} ${timeText(time)}, ${ago(time)}.` : '.');
+}
+
+function showFolder(place, prefix, differences, at, revision) {
   const name = prefix ? readable(prefix) : 'all keys';
   const countOf = kind => differences.filter(difference => kindOf(difference) === kind).length;
   const counts = Object.keys(signs).filter(countOf).map(kind => `${keysText(countOf(kind))} ${kind}`).join(', ');
@@ -47,7 +54,8 @@ function showFolder(place, prefix, differences, at) {
     fill(place, h('p', {}, `Nothing has changed in ${name} since then.`));
     return;
   }
-  const restoreAll = () => attempt(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable)));
+  const restoreAll = () => attempt(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
+    [momentText(at, revision, differences)]));
   const left = differences.length - SHOWN_MAX;
   fill(place, h('div', {class: 'bar'}, h('strong', {}, `Since then: ${counts}.`),
     h('button', {class: 'primary', onclick: restoreAll}, prefix ? 'Restore this folder' : 'Restore all keys')),
@@ -60,9 +68,10 @@ export function openPast(place, address) {
   const stop = new AbortController();
   const show = async () => {
     const where = isFolder ? {prefix: key} : {key};
-    const differences = await differencesSince(await revisionAt(at, key), where, {signal: stop.signal});
+    const revision = await revisionAt(at, key);
+    const differences = await differencesSince(revision, where, {signal: stop.signal});
     if (isFolder)
-      showFolder(place, key, differences, at);
+      showFolder(place, key, differences, at, revision);
     else
       showKey(place, differences);
   };

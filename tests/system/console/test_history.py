@@ -55,6 +55,7 @@ class HistoryTest(EditorTest):
         self.browser.click("button", "Restore this folder")
         for text in ("1 key will be restored", "1 key will be overwritten", "1 key will be deleted"):
             self.browser.find("dialog li", text)
+        self.assertRegex(self.browser.find("dialog p").text, r"goes back to revision \d+: the state at .*\d:\d\d")
         self.node.put("config/changed", "newer")  # somebody else does not wait
         self.browser.click("dialog button.primary")
         self.browser.find(".notice", "has changed it meanwhile: 1 key")
@@ -103,6 +104,37 @@ class HistoryTest(EditorTest):
         self.browser.find(".difference .removed", "red")
         self.browser.all(".versions button")[1].click()
         self.wait_for_value("color", "red\n")
+
+
+class SmallHistoryTest(EditorTest):
+    flags = ("--history=1MiB",)
+
+    def test_changes_that_cannot_be_undone(self):
+        at = self.node.put("large/small", "v")
+        for name in "ab":
+            self.node.put(f"large/{name}", "line\n" * 200_000)
+        for address, button, text in (("", "Delete this folder", "This probably cannot be undone"),
+                                      (f"a?at={at}", "Delete this key again", "This possibly cannot be undone"),
+                                      (f"?at={at}", "Restore this folder", "This probably cannot be undone")):
+            self.browser.open("about:blank")
+            self.open(f"#/keys/large/{address}")
+            self.browser.click("button", button)
+            self.browser.find("dialog .problem", text)
+            self.assertTrue(self.node.get("large/a"))
+        self.browser.find("dialog p", f"goes back to revision {at}: the state until")
+        self.browser.click("dialog button.danger", "Restore anyway")
+        self.wait_for_value("large/a", None)
+
+    def test_deleters_and_later_values_are_named(self):
+        for value in "first", "rotated":
+            for key in "db/password", "unrelated":
+                self.node.put(key, value)
+                self.node.ask("DELETE", f"/kv/{key}")
+        self.open("#/keys/?show=deleted")
+        self.browser.wait(lambda: len(self.browser.all("main td button")) >= 4)
+        self.browser.all("main td button")[3].click()
+        self.browser.find("dialog p", "Deleted by anonymous (1 key)")
+        self.browser.find("dialog p", "deleted again later: 1 key, such as db/password by anonymous")
 
 
 if __name__ == "__main__":
