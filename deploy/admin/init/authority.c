@@ -129,18 +129,20 @@ static bool has_key(gnutls_x509_crt_t certificate, gnutls_x509_privkey_t key)
            !memcmp(ids[0], ids[1], sizeof(ids[0]));
 }
 
-int authority_read(struct authority *authority, struct error *error)
+int authority_read(struct authority *authority, bool needs_key, struct error *error)
 {
     struct identity *own = &authority->own;
     gnutls_datum_t pem = {0};
     gnutls_x509_crt_t *list = NULL;
     unsigned count = 0;
     int code = read_key(&own->key);
+    bool is_key_read = code >= 0;
+    code = needs_key ? code : 0;
     const char *path = code < 0 ? AUTHORITY_KEY_PATH : AUTHORITY_BUNDLE_PATH;
     STEP(gnutls_load_file(path, &pem));
     STEP(gnutls_x509_crt_list_import2(&list, &count, &pem, GNUTLS_X509_FMT_PEM, 0));
     for (unsigned i = 0; list && i < count; i++) {
-        bool is_own = !own->certificate && has_key(list[i], own->key);
+        bool is_own = is_key_read && !own->certificate && has_key(list[i], own->key);
         STEP(append_certificate(list[i], is_own ? &own->certificate_pem : &authority->former_pem));
         if (is_own)
             own->certificate = list[i];
@@ -150,10 +152,11 @@ int authority_read(struct authority *authority, struct error *error)
     gnutls_free(list);
     gnutls_free(pem.data);
     if (code == GNUTLS_E_FILE_ERROR)
-        return error_set(error, -EIO, "%s is missing or not readable", path);
+        return error_set(error, -EIO, "%s is missing or not readable%s", path,
+                         needs_key && !is_key_read ? "; if it is lost, begin with --new-ca" : "");
     if (code < 0)
         return error_set(error, -EIO, "%s is not in PEM format, or has a password", path);
-    if (!own->certificate)
+    if (!own->certificate && needs_key)
         return error_set(error, -EIO, AUTHORITY_KEY_PATH " belongs to no certificate in %s", path);
     return 0;
 }

@@ -32,7 +32,8 @@ struct subject {
 
 /* Both need a zero-initialised `authority`, which must be freed even after an error. */
 int authority_create(struct authority *authority, struct error *error);
-int authority_read(struct authority *authority, struct error *error);
+/* Unless it `needs_key`, the key may be missing or unusable: then all CAs are former ones. */
+int authority_read(struct authority *authority, bool needs_key, struct error *error);
 void authority_free(struct authority *authority);
 
 /* Appends the PEM of all trusted CAs. */

@@ -136,7 +136,7 @@ static int renew(struct folders *folders, struct error *error)
 static int new_ca(struct folders *folders, struct error *error)
 {
     struct authority old = folders->authority;
-    if (old.former_pem.length)
+    if (old.own.certificate && old.former_pem.length)
         return error_set(error, -EINVAL,
                          "the CA is already being replaced: finish with --renew and --drop-old-ca");
     folders->authority = (struct authority){0};
@@ -368,7 +368,7 @@ static int run_later(const struct command_line *line, struct folders *folders,
     if (!code)
         code = apply_line(line, folders, error);
     if (!code)
-        code = authority_read(&folders->authority, error);
+        code = authority_read(&folders->authority, line->action->write != new_ca, error);
     return code ? code : write_files(line, folders, error);
 }
 

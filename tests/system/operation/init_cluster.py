@@ -207,6 +207,21 @@ class Files(Case):
         (self.admin / "ca.key").unlink()
         self.refuse("cluster --renew", "admin/ca.key is missing", code=1)
 
+    def test_new_ca_needs_no_old_key(self):
+        self.init(*THREE)
+        key, bundle = self.admin / "ca.key", self.cluster / "n1/tls/ca.pem"
+        verify = "openssl", "verify", "-CAfile", bundle, "cluster/n1/tls/node.pem"
+        for lose in key.unlink, lambda: key.write_text("x"), lambda: shutil.copy(self.admin / "client.key", key):
+            lose()
+            for flag in "--new-ca", "--renew":
+                self.init(flag)
+                self.run_program(*verify)
+        self.init("--drop-old-ca")
+        self.run_program(*verify)
+        self.assertEqual(bundle.read_text().count("BEGIN"), 1)
+        (self.admin / "ca.pem").unlink()
+        self.refuse("cluster --new-ca", "admin/ca.pem is missing", code=1)
+
     def test_failed_write_leaves_nothing(self):
         def limit():  # keys fit, certificates do not
             resource.setrlimit(resource.RLIMIT_FSIZE, (400, 400))
