@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 bool text_read_number(const void *bytes, size_t length, uint64_t *ret_number)
 {
@@ -145,6 +146,32 @@ unsigned utf8_terminal_control(const uint8_t *bytes, size_t left)
         return 0;
     unsigned point = 0x2000 | (bytes[1] & 0x3fu) << 6 | (bytes[2] & 0x3fu);
     return (point >= 0x202a && point <= 0x202e) || (point >= 0x2066 && point <= 0x2069) ? point : 0;
+}
+
+static bool must_escape(const uint8_t *bytes, size_t length, int fd)
+{
+    unsigned control = utf8_terminal_control(bytes, length);
+    return bytes[0] < 0x20 || bytes[0] == 0x7f ||
+           (control && (control < 0xa0 || fd < 0 || isatty(fd)));
+}
+
+void text_append_escaped(struct buffer *into, const void *bytes, size_t length, bool keep_lines,
+                         int fd)
+{
+    static const char digits[] = "0123456789abcdef";
+    const uint8_t *at = bytes, *end = at + length;
+    while (at < end) {
+        size_t taken = utf8_length(at, (size_t)(end - at));
+        bool kept = keep_lines && (*at == '\n' || *at == '\t');
+        if (kept || (taken > 0 && !must_escape(at, taken, fd))) {
+            buffer_append(into, at, taken);
+        } else {
+            taken = taken ? taken : 1;
+            for (size_t i = 0; i < taken; i++)
+                buffer_append(into, (char[]){'\\', 'x', digits[at[i] >> 4], digits[at[i] & 15]}, 4);
+        }
+        at += taken;
+    }
 }
 
 size_t utf8_encode(uint32_t code_point, uint8_t into[4])

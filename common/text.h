@@ -34,6 +34,11 @@ bool text_is_readable(const uint8_t *bytes, size_t length);
 /* The code point of the character at `bytes` if terminals act on it although JSON allows it in strings:
  * a C1 control, or a bidirectional embedding, override or isolate. Otherwise 0. */
 unsigned utf8_terminal_control(const uint8_t *bytes, size_t left);
+/* Appends the bytes with \xNN for control characters and invalid UTF-8, except for line breaks and tabs
+ * with `keep_lines`. Bidirectional controls affect only people, so they are kept if the text is for a
+ * descriptor `fd` that is no terminal. With -1, they are always escaped. */
+void text_append_escaped(struct buffer *into, const void *bytes, size_t length, bool keep_lines,
+                         int fd);
 /* Encodes a code point. Returns its length, 1 to 4 bytes. */
 size_t utf8_encode(uint32_t code_point, uint8_t into[4]);
 

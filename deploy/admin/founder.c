@@ -3,6 +3,7 @@
 #include "common/bus/tls.h"
 #include "common/config/cluster_key.h"
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/node/staging.h"
 #include "deploy/admin/start.h"
@@ -97,7 +98,7 @@ static int await_seeds(const struct config *config, struct error *reason)
             return error_set(reason, FOUNDER_IS_NOT, "the seed %s belongs to a cluster",
                              config->seeds[found->seed]);
         if (round % ROUNDS_PER_MESSAGE == 0)
-            (void)fprintf(stderr, "conure-launch: waiting for %s of the seeds; %s%s\n",
+            print_escaped(stderr, "conure-launch: waiting for %s of the seeds; %s%s\n",
                           config->bootstrap_needs_all ? "all" : "a majority", found->reason.text,
                           reason->text);
         (void)usleep(PAUSE_US);

@@ -19,37 +19,17 @@ struct display display_of_process(void)
                             .error_in_colour = !plain && isatty(STDERR_FILENO)};
 }
 
-/* Bidirectional controls affect only terminals, so programs get them unchanged. */
-static bool must_escape(const unsigned char *bytes, size_t length, int fd)
-{
-    unsigned control = utf8_terminal_control(bytes, length);
-    return bytes[0] < 0x20 || bytes[0] == 0x7f || (control && (control < 0xa0 || isatty(fd)));
-}
-
-static void append_hex(struct buffer *into, const char *prefix, unsigned char byte)
+static void append_hex(struct buffer *into, unsigned char byte)
 {
     static const char digits[] = "0123456789abcdef";
     char pair[2] = {digits[byte >> 4], digits[byte & 15]};
-    buffer_append(into, prefix, strlen(prefix));
     buffer_append(into, pair, sizeof(pair));
 }
 
 void display_append_escaped_for(int fd, const char *bytes, size_t length, bool keep_lines,
                                 struct buffer *into)
 {
-    const unsigned char *at = (const unsigned char *)bytes, *end = at + length;
-    while (at < end) {
-        size_t taken = utf8_length(at, (size_t)(end - at));
-        bool kept = keep_lines && (*at == '\n' || *at == '\t');
-        if (kept || (taken > 0 && !must_escape(at, taken, fd))) {
-            buffer_append(into, at, taken);
-        } else {
-            taken = taken ? taken : 1;
-            for (size_t i = 0; i < taken; i++)
-                append_hex(into, "\\x", at[i]);
-        }
-        at += taken;
-    }
+    text_append_escaped(into, bytes, length, keep_lines, fd);
 }
 
 void display_append_escaped(const char *bytes, size_t length, bool keep_lines, struct buffer *into)
@@ -77,7 +57,7 @@ void display_append_bytes(enum display_format format, const char *bytes, size_t 
 {
     if (format == FORMAT_HEX)
         for (size_t i = 0; i < length; i++)
-            append_hex(into, "", (unsigned char)bytes[i]);
+            append_hex(into, (unsigned char)bytes[i]);
     else if (format == FORMAT_BASE64)
         base64_append(into, (const uint8_t *)bytes, length);
     else

@@ -1,5 +1,7 @@
 #include "deploy/admin/base/fail.h"
 
+#include "deploy/admin/base/print.h"
+
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +14,7 @@ int fail(int exit_code, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    (void)fprintf(stderr, "conure-launch: %s\n", text);
+    print_escaped(stderr, "conure-launch: %s\n", text);
     return exit_code;
 }
 

@@ -1,6 +1,7 @@
 #include "deploy/admin/base/findings.h"
 
 #include "common/buffer.h"
+#include "deploy/admin/base/print.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -41,7 +42,7 @@ void finding_print(char mark, const char *section, const char *format, ...)
     assert(check && (mark == '-') == (section != NULL));
     printf("[%c] %-12s ", mark, check);
     va_start(arguments, format);
-    (void)vprintf(format, arguments);
+    print_escaped_list(stdout, format, arguments);
     va_end(arguments);
     if (section)
         printf(THEN "See deploy/docs/%s in the manual.", section);

@@ -1,6 +1,7 @@
 #include "deploy/admin/doctor/doctor.h"
 
 #include "common/datadir.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/base/user.h"
 #include "deploy/admin/doctor/checks.h"
 #include "deploy/admin/node/files.h"
@@ -95,7 +96,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
     (void)words_count, (void)words;
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
     if (enter(&doctor, &error)) {
-        fprintf(stderr, "%s: %s\n", doctor_program.name, error.text);
+        print_escaped(stderr, "%s: %s\n", doctor_program.name, error.text);
         return EXIT_CODE_FAILURE;
     }
     for (size_t i = 0; i < sizeof(checks) / sizeof(*checks); i++) {

@@ -44,6 +44,16 @@ class Checks(unittest.TestCase):
                           self.output(stores.move(flag, "--key-bytes-max=100"), UNCHANGED))
         self.assertNotIn("patronictl", self.output(stores.move("--dry-run", "--key-bytes-max=101"), 0))
 
+    def test_control_characters_in_the_name_of_a_member(self) -> None:
+        stores = Stores(BUILD, *FAST, hosts=HOSTS[:1])
+        stores.etcd.nodes[0].name = "n\x1b[2J\u202e"
+        self.enterContext(stores)
+        for flags in [], ["--standby=false {name}"], ["--standby=false"]:
+            command = stores.move("--dry-run", *flags)
+            command.finish()
+            self.assertIn(r"n\x1b[2J\xe2\x80\xae", command.output())
+            self.assertNotRegex(command.output(), "[\x1b\u202e]")
+
     def test_copied_certificate(self) -> None:
         stores = self.enterContext(Stores(BUILD, *FAST, hosts=HOSTS[:1]))
         own, other = (self_signed(stores.folder, "-addext", "subjectAltName=IP:127.0.0.1") for _ in range(2))

@@ -138,6 +138,10 @@ class OneNode(unittest.TestCase):
             put(self.node, f"cache:user:{number}", QUOTA // 11)
         self.assertIn('Largest prefix: "cache:user:"', self.doctor().stdout)
 
+    def test_doctor_escapes_control_characters(self):
+        self.node.put("\xe4\x7f\x9b\u202e/1", "v" * QUOTA)
+        self.assertIn('Largest prefix: "\xe4' + r"\u007f\xc2\x9b\xe2\x80\xae/", self.doctor().stdout)
+
     def test_reports(self):
         node = self.node
         for key in "app/config/a", "other/b":

@@ -2,6 +2,7 @@
 
 #include "common/entropy.h"
 #include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/base/url.h"
 
 #include <stdio.h>
@@ -17,7 +18,7 @@ static unsigned print_findings(const struct crew_standby *standby, size_t offset
         const char *next = memchr(text, '\n', (size_t)(end - text));
         next = next ? next + 1 : end;
         problems += next - text > 3 && !memcmp(text, "[-]", 3);
-        printf("%.*s", (int)(next - text), text);
+        print_escaped(stdout, "%.*s", (int)(next - text), text);
         text = next;
     }
     return problems;
@@ -103,7 +104,7 @@ unsigned admission_check(struct crew *crew, struct move_plan *plan, const struct
     int code = ask_for_cards(crew, plan, options, source, &error);
     for (unsigned i = 0; !code && i < crew->count; i++) {
         if (plan->has_standbys)
-            printf("On %s (%s):\n", plan->members[i].name, plan->members[i].host);
+            print_escaped(stdout, "On %s (%s):\n", plan->members[i].name, plan->members[i].host);
         code = !crew_reply(crew, i, &cards[i], sizeof(*cards));
         problems += code ? 0 : print_findings(&crew->list[i], sizeof(*cards));
     }

@@ -2,6 +2,7 @@
 #include "deploy/admin/migration/move/private.h"
 
 #include "common/clock.h"
+#include "deploy/admin/base/print.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -52,7 +53,7 @@ int attempts_run(struct move *move, step_fn *step)
         if (now_ms >= give_up_ms)
             return -ETIMEDOUT;
         if (!shown_ms || now_ms - shown_ms >= MOVE_REVIEW_MS) {
-            printf("Reconnecting: %s\n", move->error.text);
+            print_escaped(stdout, "Reconnecting: %s\n", move->error.text);
             shown_ms = now_ms;
         }
         follower_disconnect(&move->follower);

@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/move/follower.h"
 
 #include "common/clock.h"
+#include "deploy/admin/base/print.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -38,7 +39,8 @@ int follower_load(struct follower *follower, struct error *error)
 {
     struct replica_state state;
     follower_close(follower);
-    printf("Loading a snapshot from %s.\n", etcd_client_url(source_client(follower->source)));
+    print_escaped(stdout, "Loading a snapshot from %s.\n",
+                  etcd_client_url(source_client(follower->source)));
     int code = crew_ask(follower->crew, DIALOG_LOAD, (struct bytes){0}, error);
     code = code ? code : source_users(follower->source, &follower->users, error);
     code = code ? code : source_read_snapshot(follower->source, send_part, follower->crew, error);

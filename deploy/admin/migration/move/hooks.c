@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/move/hooks.h"
 
 #include "common/datadir.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/base/program.h"
 
 #include <errno.h>
@@ -88,8 +89,8 @@ void hook_begin(struct hook *hook)
         hook->pids[i] =
             spawn(hook->command, &hook->members[i], hook->directory_fd, hook->log_fd, NULL);
         if (hook->pids[i] < 0)
-            fprintf(stderr, "conure-launch: cannot run %s: %s\n", hook->flag,
-                    strerror(-hook->pids[i]));
+            print_escaped(stderr, "conure-launch: cannot run %s: %s\n", hook->flag,
+                          strerror(-hook->pids[i]));
         hook->running += hook->pids[i] > 0;
         hook->failed += hook->pids[i] < 0;
     }
@@ -116,9 +117,10 @@ bool hook_is_running(struct hook *hook)
         hook->running--;
         hook->failed += status != 0;
         if (status)
-            fprintf(stderr, "conure-launch: %s: the command of %s has failed with status %d\n",
-                    hook->count == hook->members_count ? hook->members[i].name : "this node",
-                    hook->flag, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+            print_escaped(
+                stderr, "conure-launch: %s: the command of %s has failed with status %d\n",
+                hook->count == hook->members_count ? hook->members[i].name : "this node",
+                hook->flag, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
     }
     return hook->running > 0;
 }

@@ -5,6 +5,7 @@
 #include "common/entropy.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/node/admin_limits.h"
 
 #include <errno.h>
@@ -87,7 +88,7 @@ static void print_reasons(const struct config *config)
     struct error reason;
     for (uint32_t i = 0; i < config->seeds_count; i++)
         if (!is_ready(config, config->seeds[i], &reason))
-            printf("  %s: %s\n", config->seeds[i], reason.text);
+            print_escaped(stdout, "  %s: %s\n", config->seeds[i], reason.text);
     (void)fflush(stdout);
 }
 
@@ -121,7 +122,7 @@ int members_wait(const struct config *config, const char *const *names, unsigned
         if (roll.voters > 1 && !ret->copied_ms)
             ret->copied_ms = now_ms;
         if (strcmp(roll.summary, shown.summary) != 0) {
-            printf("Members: %s.\n", roll.summary);
+            print_escaped(stdout, "Members: %s.\n", roll.summary);
             (void)fflush(stdout);
             shown = roll;
             changed_ms = now_ms;

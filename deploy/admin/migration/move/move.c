@@ -10,6 +10,7 @@
 #include "common/datadir.h"
 #include "common/file.h"
 #include "deploy/admin/base/fail.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/migration/move/admission.h"
 #include "deploy/admin/migration/move/checks.h"
 #include "deploy/admin/migration/move/members.h"
@@ -133,7 +134,8 @@ static int compare(struct move *move)
 
 static int print_undo(struct move *move)
 {
-    printf("If this command is killed, lift the fence with: %s\n", (const char *)move->undo.bytes);
+    print_escaped(stdout, "If this command is killed, lift the fence with: %s\n",
+                  (const char *)move->undo.bytes);
     return 0;
 }
 
@@ -294,7 +296,7 @@ static int await_members(struct move *move)
     uint64_t serving_ms = has_copies ? clock_monotonic_ms() : moments.serving_ms;
     move->stage = moments.serving_ms ? STAGE_SERVING : STAGE_STARTING;
     if (moments.serving_ms && members_give_token(move->config, &token_error))
-        fprintf(stderr, "conure-launch: %s\n", token_error.text);
+        print_escaped(stderr, "conure-launch: %s\n", token_error.text);
     if (code)
         return code;
     printf("Moved %" PRId64 " keys at revision %" PRId64 ". Writes paused for %" PRIu64 " ms",
@@ -401,7 +403,7 @@ static int take_over(struct move *move)
         struct error reason = move->error;
         if (move->fenced_ms && retreat_lift(move))
             break;
-        printf("Starting again: %s\n", reason.text);
+        print_escaped(stdout, "Starting again: %s\n", reason.text);
     }
     return code ? retreat_give_up(move) : EXIT_CODE_OK;
 }

@@ -8,6 +8,7 @@
 #include "common/datadir.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/print.h"
 #include "deploy/admin/migration/move/hooks.h"
 #include "deploy/admin/migration/move/record.h"
 #include "deploy/launch/child.h"
@@ -56,15 +57,17 @@ int retreat_describe(struct move *move)
 
 static void print_error(const struct move *move)
 {
-    fprintf(stderr, "conure-launch: %s\n", move->error.text);
+    print_escaped(stderr, "conure-launch: %s\n", move->error.text);
 }
 
 static int leave_moved(const struct move *move)
 {
     if (move->stage != STAGE_SERVING)
-        printf("Only if the nodes cannot be made to serve, return to etcd: stop and disable them, "
-               "start its members, and run: %s\n",
-               (const char *)move->undo.bytes);
+        print_escaped(
+            stdout,
+            "Only if the nodes cannot be made to serve, return to etcd: stop and disable them, "
+            "start its members, and run: %s\n",
+            (const char *)move->undo.bytes);
     printf(MOVED_TEXT);
     return EXIT_CODE_MOVED;
 }
@@ -76,8 +79,10 @@ static int leave_fenced(const struct move *move)
                "and then start the nodes.\n");
     if (move->has_run_stop)
         printf("If --stop has left something that keeps etcd from starting, remove that first.\n");
-    printf("Nothing was moved, but etcd may be stopped or fenced. Start its members, and run: %s\n",
-           (const char *)move->undo.bytes);
+    print_escaped(
+        stdout,
+        "Nothing was moved, but etcd may be stopped or fenced. Start its members, and run: %s\n",
+        (const char *)move->undo.bytes);
     return EXIT_CODE_FENCED;
 }
 
@@ -174,9 +179,11 @@ static int discard_and_lift(struct move *move)
     if (unused > counts[COPY_UNUSED] && move->options->is_undo)
         printf("Unused copies of the data were removed.\n");
     if (move->plan.has_standbys && counts[COPY_NONE] < move->plan.copies)
-        printf("A member that was not reached may still have a copy, which must not be started. To "
-               "remove it later, run: %s\n",
-               (const char *)move->undo.bytes);
+        print_escaped(
+            stdout,
+            "A member that was not reached may still have a copy, which must not be started. To "
+            "remove it later, run: %s\n",
+            (const char *)move->undo.bytes);
     move->stage = STAGE_STAGED;
     attempts_limit(move, MOVE_LIFT_MS_MAX, MOVE_FENCED_CALL_MS_MAX);
     return counts[COPY_NONE] > move->plan.copies / 2 ? lift(move) : 0;
