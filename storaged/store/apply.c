@@ -1,5 +1,6 @@
 /* Applies entries to the store: commands, which change keys and system records, and the
  * configuration of the cluster. */
+#include "storaged/store/growth.h"
 #include "storaged/store/private.h"
 
 #include "common/limits.h"
@@ -164,9 +165,14 @@ static uint64_t scout_key_of(struct apply *apply, const struct command *command)
                              command->lease.id);
 }
 
-COMMAND_HANDLER(PUT, command, command_decode, apply_key, scout_key_of);
-COMMAND_HANDLER(PUT_WITH_LEASE, command, command_decode, apply_key, scout_key_of);
-COMMAND_HANDLER(DELETE, command, command_decode, apply_key, scout_key_of);
+static void measure_put(struct store *store, const struct command *put, struct growth *growth)
+{
+    growth_add_put(store, (struct bytes){put->key, put->key_bytes}, put->value_bytes, growth);
+}
+
+COMMAND_HANDLER(PUT, command, command_decode, apply_key, scout_key_of, measure_put);
+COMMAND_HANDLER(PUT_WITH_LEASE, command, command_decode, apply_key, scout_key_of, measure_put);
+COMMAND_HANDLER(DELETE, command, command_decode, apply_key, scout_key_of, PUTS_NO_KEY);
 
 /* ---- commands ---- */
 
@@ -180,15 +186,20 @@ static const struct handler *const handlers[UINT8_MAX + 1] = {
 #include "proto/commands/commands.def"
 };
 
+const struct handler *apply_handler_of(struct bytes command)
+{
+    return handlers[command_operation_of(command)];
+}
+
 int apply_dispatch(struct apply *apply, struct bytes command)
 {
-    const struct handler *handler = handlers[command_operation_of(command)];
+    const struct handler *handler = apply_handler_of(command);
     return handler ? handler->apply(apply, command) : apply_invalid(apply);
 }
 
 uint64_t scout_dispatch(struct apply *apply, struct bytes command)
 {
-    const struct handler *handler = handlers[command_operation_of(command)];
+    const struct handler *handler = apply_handler_of(command);
     assert(scout_is_running(apply->store->pager));
     return handler ? handler->scout(apply, command) : 0;
 }

@@ -11,6 +11,7 @@
 
 #include <errno.h>
 
+struct growth;
 struct store;
 
 struct apply {
@@ -54,15 +55,21 @@ typedef int apply_fn(struct apply *apply, struct bytes command);
 /* Its scout (tree/scout.h) reads the pages that the handler will need, and changes nothing in the
  * store. Returns how many keys the command may change. */
 typedef uint64_t scout_fn(struct apply *apply, struct bytes command);
+/* Its measure tells the quota of each key that the command may put (growth_add_put). */
+typedef void measure_fn(struct store *store, struct bytes command, struct growth *growth);
 
 /* Each command of proto/commands/commands.def needs a handler_of_NAME, or storaged does not link. */
 struct handler {
     apply_fn *apply;
     scout_fn *scout;
+    measure_fn *measure;
 };
 
-/* Defines it from two functions that get the command as a valid struct TYPE. */
-#define COMMAND_HANDLER(name, type, decode, apply_it, scout_it)                                    \
+/* NULL if the operation is not a command. */
+const struct handler *apply_handler_of(struct bytes command);
+
+/* Defines it from three functions that get the command as a valid struct TYPE. */
+#define COMMAND_HANDLER(name, type, decode, apply_it, scout_it, measure_it)                        \
     static int apply_##name(struct apply *apply, struct bytes bytes)                               \
     {                                                                                              \
         struct type command;                                                                       \
@@ -74,7 +81,15 @@ struct handler {
         struct type command;                                                                       \
         return decode(bytes.bytes, bytes.length, &command) ? 0 : scout_it(apply, &command);        \
     }                                                                                              \
-    const struct handler handler_of_##name = {apply_##name, scout_##name}
+    static void measure_##name(struct store *store, struct bytes bytes, struct growth *growth)     \
+    {                                                                                              \
+        struct type command;                                                                       \
+        if (!decode(bytes.bytes, bytes.length, &command))                                          \
+            measure_it(store, &command, growth);                                                   \
+    }                                                                                              \
+    const struct handler handler_of_##name = {apply_##name, scout_##name, measure_##name}
+/* In place of a measure: the quota never refuses this command. It sees a contained command itself. */
+#define PUTS_NO_KEY(store, command, growth) ((void)(store), (void)(growth))
 /* In place of a scout: the event loop waits for the pages of this command. */
 #define NO_SCOUT(reason) scout_nothing
 uint64_t scout_nothing(struct apply *apply, const void *command);

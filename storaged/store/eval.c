@@ -5,6 +5,7 @@
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/eval_keys.h"
+#include "storaged/store/growth.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/private.h"
 #include "storaged/store/scouts.h"
@@ -355,7 +356,17 @@ static uint64_t scout_eval(struct apply *apply, const struct eval *eval)
     return scout(apply, eval, false);
 }
 
-COMMAND_HANDLER(EVAL, eval, eval_decode, apply_eval, scout_eval);
+static void measure_eval(struct store *store, const struct eval *eval, struct growth *growth)
+{
+    struct message_list items = eval->items;
+    struct eval_item each;
+    while (eval_next(&items, &each))
+        if (each.kind == EVAL_PUT)
+            growth_add_put(store, (struct bytes){each.key, each.key_bytes}, each.value_bytes,
+                           growth);
+}
+
+COMMAND_HANDLER(EVAL, eval, eval_decode, apply_eval, scout_eval, measure_eval);
 
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result)

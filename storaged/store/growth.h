@@ -12,5 +12,8 @@ struct growth {
     bool adds_kib;  /* one of them is also longer if both lengths are rounded up to whole KiB */
 };
 
+/* For the measure of a command (context.h): it may give this key a value of so many bytes. */
+void growth_add_put(struct store *store, struct bytes key, size_t bytes, struct growth *growth);
+
 /* It only reads, so it is its own scout (tree/scout.h). A key that cannot be read counts as new. */
 struct growth growth_of(struct store *store, struct bytes entry);

@@ -211,9 +211,9 @@ static int apply_grant_as(struct apply *apply, const struct lease_grant_as *gran
 }
 
 COMMAND_HANDLER(GRANT_LEASE, lease_grant, lease_grant_decode, apply_grant,
-                NO_SCOUT("it needs few pages"));
+                NO_SCOUT("it needs few pages"), PUTS_NO_KEY);
 COMMAND_HANDLER(GRANT_LEASE_AS, lease_grant_as, lease_grant_as_decode, apply_grant_as,
-                NO_SCOUT("it needs few pages"));
+                NO_SCOUT("it needs few pages"), PUTS_NO_KEY);
 
 static int delete_key(struct apply *apply, struct bytes key)
 {
@@ -374,7 +374,8 @@ static uint64_t scout_revoke(struct apply *apply, const struct lease_revoke *rev
     return 1 + count / SCOUTS_TRIMMED_RECORDS;
 }
 
-COMMAND_HANDLER(REVOKE_LEASE, lease_revoke, lease_revoke_decode, apply_revoke, scout_revoke);
+COMMAND_HANDLER(REVOKE_LEASE, lease_revoke, lease_revoke_decode, apply_revoke, scout_revoke,
+                PUTS_NO_KEY);
 
 /* ---- keys ---- */
 
@@ -601,9 +602,9 @@ static uint64_t scout_save_deadlines(struct apply *apply, const struct save_dead
 }
 
 COMMAND_HANDLER(SAVE_DEADLINES, save_deadlines, save_deadlines_decode, apply_save_deadlines,
-                scout_save_deadlines);
+                scout_save_deadlines, PUTS_NO_KEY);
 COMMAND_HANDLER(CLEAR_DEADLINE, clear_deadline, clear_deadline_decode, apply_clear_deadline,
-                NO_SCOUT("it needs one leaf"));
+                NO_SCOUT("it needs one leaf"), PUTS_NO_KEY);
 
 int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms)
 {

@@ -98,7 +98,7 @@ static int apply_count_versions(struct apply *apply, const struct count_versions
 }
 
 COMMAND_HANDLER(COUNT_VERSIONS, count_versions, count_versions_decode, apply_count_versions,
-                NO_SCOUT("it needs one leaf, once"));
+                NO_SCOUT("it needs one leaf, once"), PUTS_NO_KEY);
 
 int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index, uint64_t compacted)
 {
@@ -127,7 +127,7 @@ static int apply_compact(struct apply *apply, const struct forget_before *compac
 }
 
 COMMAND_HANDLER(COMPACT, forget_before, compact_decode, apply_compact,
-                NO_SCOUT("it needs one leaf, every few minutes"));
+                NO_SCOUT("it needs one leaf, every few minutes"), PUTS_NO_KEY);
 
 void lineage_open(struct store *store)
 {

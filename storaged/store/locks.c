@@ -200,9 +200,9 @@ static int release(struct apply *apply, const struct lock_command *command)
 }
 
 COMMAND_HANDLER(ACQUIRE_LOCK, lock_command, lock_command_decode, acquire,
-                NO_SCOUT("locks have few pages"));
+                NO_SCOUT("locks have few pages"), PUTS_NO_KEY);
 COMMAND_HANDLER(RELEASE_LOCK, lock_command, lock_command_decode, release,
-                NO_SCOUT("locks have few pages"));
+                NO_SCOUT("locks have few pages"), PUTS_NO_KEY);
 
 static int apply_with_client(struct apply *apply, const struct with_client *with)
 {
@@ -211,7 +211,7 @@ static int apply_with_client(struct apply *apply, const struct with_client *with
 }
 
 COMMAND_HANDLER(WITH_CLIENT, with_client, with_client_decode, apply_with_client,
-                NO_SCOUT("front ends use it only for locks"));
+                NO_SCOUT("front ends use it only for locks"), PUTS_NO_KEY);
 
 static int promote_next(struct store *store, struct bytes name, uint64_t index)
 {

@@ -129,7 +129,7 @@ static uint64_t scout_once(struct apply *apply, const struct once *once)
     return scout_dispatch(apply, (struct bytes){once->command, once->command_bytes});
 }
 
-COMMAND_HANDLER(ONCE, once, once_decode, apply_once, scout_once);
+COMMAND_HANDLER(ONCE, once, once_decode, apply_once, scout_once, PUTS_NO_KEY);
 
 /* ---- forgetting ---- */
 
@@ -163,7 +163,7 @@ static uint64_t scout_forgotten(struct apply *apply, const struct forget *forget
     return 0;
 }
 
-COMMAND_HANDLER(FORGET, forget, forget_decode, apply_forget, scout_forgotten);
+COMMAND_HANDLER(FORGET, forget, forget_decode, apply_forget, scout_forgotten, PUTS_NO_KEY);
 
 bool once_has_older(struct store *store, uint64_t index)
 {

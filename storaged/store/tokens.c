@@ -111,9 +111,9 @@ static int apply_delete(struct apply *apply, const struct token *token)
 }
 
 COMMAND_HANDLER(CREATE_TOKEN, token, token_create_decode, apply_create,
-                NO_SCOUT("administrators rarely change tokens"));
+                NO_SCOUT("administrators rarely change tokens"), PUTS_NO_KEY);
 COMMAND_HANDLER(DELETE_TOKEN, token, token_delete_decode, apply_delete,
-                NO_SCOUT("administrators rarely change tokens"));
+                NO_SCOUT("administrators rarely change tokens"), PUTS_NO_KEY);
 
 /* ---- whether a command may be applied ---- */
 

@@ -14,6 +14,7 @@
 #include "proto/message.h"
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
+#include "storaged/store/growth.h"
 #include "storaged/store/private.h"
 #include "storaged/store/scouts.h"
 
@@ -302,5 +303,16 @@ static uint64_t scout_transaction(struct apply *apply, struct bytes command)
     return 0;
 }
 
+static void measure_transaction(struct store *store, struct bytes command, struct growth *growth)
+{
+    struct txn txn;
+    struct txn_operation each;
+    if (txn_decode(command.bytes, command.length, &txn))
+        return;
+    while (txn_operation_next(&txn.thens, &each) || txn_operation_next(&txn.elses, &each))
+        if (each.kind == TXN_PUT)
+            growth_add_put(store, key_of(&each), each.value_bytes, growth);
+}
+
 /* It decodes for itself, because even an invalid transaction has the result of a transaction. */
-const struct handler handler_of_TXN = {apply_transaction, scout_transaction};
+const struct handler handler_of_TXN = {apply_transaction, scout_transaction, measure_transaction};

@@ -461,4 +461,4 @@ static int apply_change(struct apply *apply, const struct auth_change *change)
 }
 
 COMMAND_HANDLER(CHANGE_AUTH, auth_change, auth_change_decode, apply_change,
-                NO_SCOUT("users and roles have few pages"));
+                NO_SCOUT("users and roles have few pages"), PUTS_NO_KEY);

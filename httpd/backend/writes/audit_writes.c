@@ -137,6 +137,20 @@ static void log_nothing(struct audited *write)
     (void)write;
 }
 
+/* The commands that each function can decode. It would silently skip any other, and so would its
+ * counterpart in storaged/salvage/entries.c. */
+#define DECODES_key(it)                                                                            \
+    ((it) == COMMAND_PUT || (it) == COMMAND_PUT_WITH_LEASE || (it) == COMMAND_DELETE)
+#define DECODES_lock(it) ((it) == COMMAND_ACQUIRE_LOCK || (it) == COMMAND_RELEASE_LOCK)
+#define DECODES_txn(it) ((it) == COMMAND_TXN)
+#define DECODES_eval(it) ((it) == COMMAND_EVAL)
+#define DECODES_nothing(it) true
+#define COMMAND(name, number, since, audit)                                                        \
+    _Static_assert(DECODES_##audit(number),                                                        \
+                   "log_" #audit " and inspect_" #audit " cannot decode " #name);
+#define WRAPPER(name, number, since)
+#include "proto/commands/commands.def"
+
 static void (*const loggers[UINT8_MAX + 1])(struct audited *write) = {
 #define COMMAND(name, number, since, audit) [number] = log_##audit,
 #define WRAPPER(name, number, since)

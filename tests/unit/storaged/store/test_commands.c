@@ -14,6 +14,7 @@
 #include "proto/commands/txn.h"
 #include "proto/commands/user.h"
 #include "proto/commands/work.h"
+#include "storaged/store/growth.h"
 
 #include <stdio.h>
 
@@ -386,6 +387,31 @@ static const char *result_of(struct store *store, const struct command_result *r
     return hex(bytes, sizeof(bytes));
 }
 
+static const char *const audits[UINT8_MAX + 1] = {
+#define COMMAND(name, number, since, audit) [number] = #audit,
+#define WRAPPER(name, number, since)
+#include "proto/commands/commands.def"
+};
+
+/* The quota, the audit log and a salvage must know of a command that creates a key. */
+static void apply_as_declared(struct store *store, const struct apply_entry *entry,
+                              struct command_result *ret_result)
+{
+    struct bytes bytes = {entry->data, entry->data_bytes};
+    unsigned operation =
+        command_operation_of(envelope_content(envelope_decode(bytes, &(struct envelope){0})));
+    struct growth growth = growth_of(store, bytes);
+    struct store_status before, after;
+    store_fill_status(store, &before);
+    ck_assert_int_eq(store_apply(store, entry, ret_result), 0);
+    store_fill_status(store, &after);
+    if (after.keys <= before.keys)
+        return;
+    ck_assert_msg(growth.adds_key, "command %u creates a key, but its measure has none", operation);
+    ck_assert_msg(strcmp(audits[operation], "nothing") != 0,
+                  "command %u creates a key, but is not audited", operation);
+}
+
 static void check_row(struct store *store, const struct row *row)
 {
     struct buffer command = {0};
@@ -394,7 +420,7 @@ static void check_row(struct store *store, const struct row *row)
     row->build(&command);
     struct apply_entry entry = {
         .term = 1, .kind = ENTRY_COMMAND, .data = command.bytes, .data_bytes = command.length};
-    ck_assert_int_eq(store_apply(store, &entry, &result), 0);
+    apply_as_declared(store, &entry, &result);
     store_fill_status(store, &status);
     const char *bytes = hex(command.bytes, command.length);
     const char *returned = result_of(store, &result);
