@@ -6,7 +6,9 @@
 #include "httpd/api/httpd.h"
 #include "httpd/api/range.h"
 #include "httpd/api/scans.h"
+#include "httpd/api/watch_request.h"
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/auth/refresh.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/reads/changes.h"
 #include "httpd/backend/status/availability_watch.h"
@@ -19,189 +21,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-
-enum watch_step { WATCH_STEP_EVENT, WATCH_STEP_VALUE, WATCH_STEP_PREVIOUS, WATCH_STEP_END };
-
-/* The scan for initial=true. */
-struct initial {
-    struct kv_read read;
-    struct range range;
-};
-
-/* The data of a request until its changes begin. The answer then owns it: the connection requests text
- * from it (render) and frees it. */
-struct watch_stream {
-    struct stream out; /* first */
-    struct front *front;
-    TAILQ_ENTRY(watch_stream) link;
-    /* What the client asks for. The key is in the target of the request. */
-    struct watcher watcher; /* from 0: changes that are made from now on */
-    bool until_now;         /* instead of watcher.until: the present revision */
-    bool with_times, keys_only;
-    enum watch_kind only;    /* the other events are left out; 0: none */
-    struct initial *initial; /* NULL: not asked for, or the changes have begun */
-
-    uint64_t revision_min;  /* "now" is not before it (invariant 21) */
-    uint64_t first_applied; /* the node's revision when the answer began */
-    uint64_t last_id;       /* the revision after which the client would continue */
-    struct loop_timer beat_timer;
-    unsigned beat_ms;
-    bool needs_beat;
-    enum watch_step step;
-    struct watch_change change; /* that is being rendered */
-    struct chunk *chunk;        /* that contains it, if it needs several steps */
-    struct json_bytes value;    /* the rest of its value */
-};
-
-/* ---- the request ---- */
-
-/* Reads R or R.K. */
-static bool read_event_id(const char *text, struct watch *watch)
-{
-    size_t length = strcspn(text, " \t"), revision_bytes = strcspn(text, ". \t");
-    uint64_t revision, ordinal = 0;
-    bool has_ordinal = revision_bytes < length;
-    if (text[length + strspn(text + length, " \t")] ||
-        !text_read_number(text, revision_bytes, &revision) || revision == UINT64_MAX)
-        return false;
-    if (has_ordinal &&
-        (!text_read_number(text + revision_bytes + 1, length - revision_bytes - 1, &ordinal) ||
-         !revision || !ordinal || ordinal > UINT32_MAX))
-        return false;
-    watch->from = has_ordinal ? revision : revision + 1;
-    watch->skip = (uint32_t)ordinal;
-    return true;
-}
-
-static int read_until(const struct uri *uri, struct watch_stream *stream, struct problem *problem)
-{
-    const struct uri_parameter *until = uri_find(uri, "until");
-    stream->until_now = until && uri_value_is(until, "now");
-    if (!stream->until_now &&
-        range_read_number(uri, "until", "revision", &stream->watcher.until, problem))
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "query parameter until: invalid value: use now, or a revision, 1 or "
-                           "more");
-    return 0;
-}
-
-static int read_event_options(const struct uri *uri, struct watch_stream *stream,
-                              struct problem *problem)
-{
-    const struct uri_parameter *event = uri_find(uri, "event");
-    if (event)
-        stream->only = uri_value_is(event, "put")      ? WATCH_PUT
-                       : uri_value_is(event, "delete") ? WATCH_DELETE
-                                                       : 0;
-    if (event && !stream->only)
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "query parameter event: invalid value: use put or delete");
-    int status = range_read_flag(uri, "times", &stream->with_times, problem);
-    if (!status)
-        status = range_read_flag(uri, "authors", &stream->watcher.watch.with_authors, problem);
-    if (!status)
-        status = range_read_flag(uri, "keys_only", &stream->keys_only, problem);
-    if (!status)
-        status = range_read_flag(uri, "previous", &stream->watcher.watch.with_replaced, problem);
-    return status;
-}
-
-static int read_initial(const struct uri *uri, struct watch_stream *stream, struct problem *problem)
-{
-    bool is_asked = false;
-    int status = range_read_flag(uri, "initial", &is_asked, problem);
-    const char *other = stream->watcher.watch.from     ? "from"
-                        : stream->watcher.until        ? "a revision in until"
-                        : stream->only == WATCH_DELETE ? "event=delete"
-                                                       : NULL;
-    if (is_asked && other)
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "query parameter initial: cannot be combined with %s, because it begins "
-                           "with the current values",
-                           other);
-    if (is_asked)
-        stream->initial = memory_new_zeroed(1, sizeof(*stream->initial));
-    return status;
-}
-
-static void drop_initial(struct watch_stream *stream)
-{
-    if (stream->initial)
-        views_close(stream->front, &stream->initial->read.view);
-    free(stream->initial);
-    stream->initial = NULL;
-}
-
-static void free_data(void *data)
-{
-    drop_initial(data);
-    free(data);
-}
-
-/* Last-Event-ID has priority over `from`: a browser repeats the URL when it reconnects. */
-static int read_from(const struct request *request, struct watch_stream *stream,
-                     struct problem *problem)
-{
-    struct watch *watch = &stream->watcher.watch;
-    const char *id = request->head.last_event_id;
-    int status = range_read_number(&request->uri, "from", "revision", &watch->from, problem);
-    if (!status)
-        status = read_until(&request->uri, stream, problem);
-    if (!status)
-        status = read_event_options(&request->uri, stream, problem);
-    if (!status)
-        status = read_initial(&request->uri, stream, problem);
-    if (status)
-        return status;
-    if (id && !read_event_id(id, watch))
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "invalid Last-Event-ID header: it must be the id of an event");
-    if (stream->initial && watch->from == 1 && !watch->skip)
-        watch->from = 0; /* the id of `reset` */
-    return 0;
-}
-
-/* It is a header, because release 0.5 refuses unknown query parameters. */
-static int read_heartbeat(const char *text, struct watch_stream *stream, struct problem *problem)
-{
-    uint64_t seconds = HTTPD_WATCH_BEAT_MS / 1000;
-    if (text && (!text_read_number(text, strlen(text), &seconds) || !seconds ||
-                 seconds > HTTPD_WATCH_BEAT_MS / 1000))
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "invalid X-Conure-Heartbeat header: use 1 to %u (seconds)",
-                           HTTPD_WATCH_BEAT_MS / 1000);
-    stream->beat_ms = (unsigned)seconds * 1000;
-    return 0;
-}
-
-int watches_prepare(struct request *request, struct problem *problem)
-{
-    struct watch_stream *stream = memory_new_zeroed(1, sizeof(*stream));
-    struct watch *watch = &stream->watcher.watch;
-    const struct uri_parameter *key = uri_find(&request->uri, "key");
-    const struct uri_parameter *prefix = uri_find(&request->uri, "prefix");
-    const struct uri_parameter *given = key ? key : prefix;
-    stream->front = request->front;
-    request_set_data(request, stream, free_data);
-    if (key && prefix)
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "query parameter prefix: cannot be combined with key");
-    if (key && !key->value_bytes)
-        return problem_set(problem, HTTP_BAD_REQUEST, "query parameter key: is empty");
-    if (given && given->value_bytes > LIMIT_KEY_BYTES_CAP)
-        return problem_set(problem, HTTP_CONTENT_TOO_LARGE,
-                           "query parameter %s: has %zu bytes, the limit is %u",
-                           key ? "key" : "prefix", given->value_bytes, LIMIT_KEY_BYTES_CAP);
-    *watch = (struct watch){.filter = key ? WATCH_KEY : WATCH_PREFIX,
-                            .bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
-                            .key = given ? given->value : NULL,
-                            .key_bytes = given ? given->value_bytes : 0};
-    /* A prefix contains the same keys as the range that begins and ends with it. */
-    int status = access_check_key(request, TOKEN_READ, watch->key, watch->key_bytes, problem);
-    if (!status)
-        status = read_heartbeat(request->head.heartbeat, stream, problem);
-    return status ? status : read_from(request, stream, problem);
-}
 
 /* ---- events ---- */
 
@@ -476,12 +295,16 @@ static void on_news(void *context)
     stream_wake(context);
 }
 
+static uint64_t known_revision(const struct watch *watch)
+{
+    return watch->from ? watch->from - !watch->skip : 0;
+}
+
 /* The last revision that the client gets. If it has newer changes from another node, it must not go back,
  * and if it has only some changes of a revision, it needs the others. */
 static uint64_t last_revision(const struct watch_stream *stream, uint64_t applied)
 {
-    const struct watch *watch = &stream->watcher.watch;
-    uint64_t known = watch->from ? watch->from - !watch->skip : 0;
+    uint64_t known = known_revision(&stream->watcher.watch);
     if (!stream->until_now)
         return stream->watcher.until;
     return known > applied ? known : applied;
@@ -495,7 +318,7 @@ static struct watch_stream *open_stream(struct request *request, uint64_t applie
     struct watcher *watcher = &stream->watcher;
     request->data = NULL;
     request->read = NULL;
-    drop_initial(stream);
+    watch_drop_initial(stream);
     stream->out = (struct stream){
         .request = request, .render = render, .free = stream_free, .is_patient = true};
     watcher->until = last_revision(stream, applied);
@@ -635,23 +458,51 @@ static void ask_values(struct request *request, uint64_t applied)
 
 /* ---- requests ---- */
 
+/* Then this node lags, or the client comes from a cluster that was replaced. A poll may have a future id
+ * from its `from`. */
+static bool is_ahead(const struct request *request, uint64_t applied)
+{
+    const struct watch_stream *stream = request->data;
+    return request->head.last_event_id && (stream->initial || is_endless(stream)) &&
+           known_revision(&stream->watcher.watch) > applied;
+}
+
+static void answer_never_reached(struct request *request, const struct watch_head *head)
+{
+    struct problem problem;
+    problem_set(&problem, HTTP_GONE,
+                "the last event is from another cluster: this one is only at revision %llu",
+                (unsigned long long)head->applied);
+    problem.oldest_revision = head->oldest;
+    request_answer_problem(request, &problem);
+}
+
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
     struct request *request = context;
     const struct watch_stream *stream = request->data;
     struct wire_reader reader = body ? *body : wire_reader_of(NULL, 0);
-    struct watch_head head;
+    struct watch_head head = {0};
     struct message_list changes;
     if (!status)
         status = watch_ok_decode(&reader, &head, &changes) ? PROTO_STATUS_UNAVAILABLE : head.status;
+    bool is_in_doubt = !status && is_ahead(request, head.applied);
+    if (is_in_doubt && refresh_hold(request))
+        return;
+    if (is_in_doubt && request->knowledge == KNOWLEDGE_CURRENT)
+        status = PROTO_STATUS_GAP;
     if (stream->initial && (status == PROTO_STATUS_GAP || (!status && !stream->watcher.watch.from)))
         ask_values(request, head.applied);
+    else if (status == PROTO_STATUS_GAP && is_in_doubt)
+        answer_never_reached(request, &head);
     else if (status == PROTO_STATUS_GAP)
         answer_gone(request, head.oldest);
     else if (!body)
         refuse(request, status);
     else if (status)
         answer_status(request, status, NULL);
+    else if (is_in_doubt && stream->initial && is_endless(stream))
+        refuse_event_source(request, "this node has not reached the revision of Last-Event-ID");
     else
         begin_answer(request, head.applied, body);
 }

@@ -20,6 +20,9 @@
  * The id 0 replaces any earlier one, so a client that has only some of the keys gets all of them again.
  * So does one whose id is no longer in the history. Any other id resumes the watch.
  *
+ * If the id is above the node's revision, the node first catches up with the leader (refresh.h). An id
+ * that is still above it comes from another cluster, and counts as missing in the history.
+ *
  * Every node answers from its own data. Each client uses the memory of one chunk of changes; the
  * next chunk is requested when the client has received it.
  *

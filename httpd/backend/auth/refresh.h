@@ -1,4 +1,5 @@
 /* Brings the tokens and users of this process up to date, for requests that it would deny (access_deny).
+ * A watch that resumes at an unknown revision waits here, too.
  *
  *   refresh_hold --> waiting --READ_INDEX--> confirming --READ at that index--> request_resume
  *

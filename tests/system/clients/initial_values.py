@@ -7,14 +7,16 @@ import concurrent.futures
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import sys
 import threading
 import unittest
 
-from support.lib.http_client import bearer, connect, request
-from support.lib.node import Node
+from support.lib.cluster import Cluster
+from support.lib.http_client import bearer, connect, exchange, request
+from support.lib.node import STABLE_LEADER, Node
 from support.lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
@@ -133,6 +135,40 @@ class Initial(unittest.TestCase):
         node.start()
         self.assertEqual(request(node.http, f"HEAD /watch?from={later}")[0], 410)
         self.assertEqual(self.values(self.watch("prefix=", f"{later}.1")), {"a": "1", "b": "2"})
+
+    def test_rebuilt_or_restored_cluster_resets_the_copy(self):
+        node = self.start({"a": "saved"}, barrier_timeout="1m")
+        node.shell("backup", node.folder / "backup")
+        last_id = max(node.put("a", "lost") for _ in range(60))
+        for expected in {}, {"a": "saved"}:
+            node.stop()
+            shutil.rmtree(node.data)
+            if expected:
+                node.restore(node.folder / "backup")
+            node.start()
+            for query in "prefix=&until=now", "prefix=":
+                self.assertEqual(self.values(self.watch(query, last_id)), expected)
+            self.assertEqual(exchange(node.http, "HEAD", "/watch", headers={"Last-Event-ID": last_id})[0], 410)
+            self.assertEqual(request(node.http, f"HEAD /watch?from={1 << 60}")[0], 200)
+
+    def test_only_the_leader_can_tell_that_an_id_is_unknown(self):
+        cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER))
+        leader, other, self.node = (cluster.nodes[cluster.leader() - i] for i in range(3))
+        self.node.wait_until("a reset", lambda: list(self.watch("prefix=&until=now", 1 << 40)))
+        self.node.stop()
+        last_id = max(leader.put("a", "1") for _ in range(20))
+        later = leader.put("a", "2")
+        leader.kill()
+        other.kill()
+        self.node.spawn().wait_until("polls", lambda: request(self.node.http, "HEAD /watch?until=now")[0] == 200)
+        headers = {"Last-Event-ID": last_id, "Accept": "text/event-stream"}
+        self.assertRegex(exchange(self.node.http, "GET", "/watch?initial=true", headers=headers)[-1],
+                         b"^: unavailable: .*\n\n$")
+        self.assertEqual(list(self.watch("prefix=&until=now", last_id)), [])
+        leader.flags.clear()  # for a quick election
+        leader.spawn()
+        events = self.node.wait_until("an event", lambda: list(self.watch("prefix=&until=now", last_id)))
+        self.assertEqual([event[:2] for event in events], [(str(later), "put")])
 
     def test_rights(self):
         node = self.start(LARGE)
