@@ -1,9 +1,9 @@
 /* The YAML file is a mapping from keys to scalars and lists of scalars, in which each key may occur
  * once. It is read as a stream of libyaml events. Errors name the line; the caller must not use the
  * configuration after an error. */
+#include "common/accepted_config.h"
 #include "common/config/places.h"
 #include "common/config/value.h"
-#include "common/process/inherit.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -250,5 +250,5 @@ int config_read_yaml(struct config *config, const char *path, struct error *erro
 {
     struct node_file file = {config, path};
     return yaml_read(&(struct config_reader){config_keys, node_take, &file}, path,
-                     getenv(INHERIT_CONFIG_VARIABLE), error);
+                     getenv(ACCEPTED_CONFIG_VARIABLE), error);
 }

@@ -31,10 +31,6 @@ unsigned inherit_listen_fds(void);
 /* Returns the only one, or -1 if there is none. */
 int inherit_listen_fd(void);
 
-/* What a process reads in place of the configuration file, unless it is empty: the text that the
- * supervisor has accepted. So a later mistake in the file cannot prevent the restart after a crash. */
-#define INHERIT_CONFIG_VARIABLE "CONURE_ACCEPTED_YAML"
-
 /* The memory that processes of the same kind share: an inherited descriptor, whose number is in this
  * environment variable. */
 #define INHERIT_SHARED_VARIABLE "CONURE_SHARED_FD"

@@ -3,6 +3,7 @@
  * and not a struct config. A key that is missing there counts as changed. */
 #include "deploy/admin/reload.h"
 
+#include "common/accepted_config.h"
 #include "common/buffer.h"
 #include "common/config/token_text.h"
 #include "common/config/value.h"
@@ -171,7 +172,7 @@ int reload_run(const struct config *unused, int words_count, char **words)
     bool replaces_fronts = false, is_complete = false;
     unsigned counts[KINDS_COUNT];
     (void)unused;
-    reloads_all = getenv(INHERIT_CONFIG_VARIABLE);
+    reloads_all = getenv(ACCEPTED_CONFIG_VARIABLE);
     int code = load(&config, words_count, words, &error);
     bool is_blocked = !code && take_changes(&config, SCOPE_NODE, BLOCKED_ADVICE, &message);
     if (!code && !is_blocked)

@@ -3,6 +3,7 @@
  * without data. */
 #include "deploy/launch/child.h"
 
+#include "common/accepted_config.h"
 #include "common/buffer.h"
 #include "common/datadir.h"
 #include "common/process/daemon.h"
@@ -51,7 +52,7 @@ static void become(const struct child_plan *plan, const char *path, pid_t parent
     /* conure-admin has removed the LISTEN_ variables of systemd. */
     if (unsetenv("WATCHDOG_PID") || set_number("WATCHDOG_USEC", LAUNCH_WATCHDOG_MS * 1000L) ||
         setenv("NOTIFY_SOCKET", DATADIR_NOTIFY_PATH, 1) ||
-        (plan->config && setenv(INHERIT_CONFIG_VARIABLE, plan->config, 1)) ||
+        (plan->config && setenv(ACCEPTED_CONFIG_VARIABLE, plan->config, 1)) ||
         set_number(DAEMON_RESTARTS_VARIABLE, plan->restarts) ||
         set_number(DAEMON_NUMBER_VARIABLE, plan->number))
         return;

@@ -15,7 +15,7 @@ struct child_plan {
     const char *name;                   /* of the program, without "conure-" */
     const char *words[CHILD_WORDS_MAX]; /* the first arguments, as far as they are not NULL */
     char *const *flags;                 /* the other arguments; ends with NULL */
-    const char *config;                 /* INHERIT_CONFIG_VARIABLE; NULL: none */
+    const char *config;                 /* ACCEPTED_CONFIG_VARIABLE; NULL: none */
     int directory_fd;                   /* the working directory */
     int output_fd, error_fd;            /* stdout and stderr */
     int listen_fd;                      /* passed as descriptor 3 (sd_listen_fds(3)); -1: none */

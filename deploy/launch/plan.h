@@ -36,7 +36,7 @@ struct plan {
  *
  *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message;
  *                            exits with 1 if settings remain unapplied, also after "restart".
- *                            A supervisor that sets INHERIT_CONFIG_VARIABLE gets "run:1,0,2,2"
+ *                            A supervisor that sets ACCEPTED_CONFIG_VARIABLE gets "run:1,0,2,2"
  *                            unless it has failed: the number of new processes for each kind,
  *                            or 0 if it keeps its old ones
  *   internal-restart KIND    notes that these daemons get the current settings
