@@ -99,7 +99,7 @@ static void status_add_store(cJSON *object, const struct store_status *store, bo
     json_add_number(object, "keys", store->keys);
     json_add_number(object, "file_bytes", store->file_bytes);
     json_add_number(object, "history_bytes", store->history_bytes);
-    json_add_number(object, "history_limit_bytes", store->history.limit_bytes);
+    json_add_number(object, "history_kept_bytes", store->history.kept_bytes);
     json_add_number(object, "oldest_revision", store->oldest_revision);
     if (store->oldest_ms)
         status_add_reach(object, store->oldest_ms);

@@ -134,6 +134,7 @@ struct history_status {
     uint64_t compacted_revision; /* by etcd's clients; 0: none */
     uint64_t limit_bytes;        /* above this size, uncompacted changes are dropped */
     uint64_t dropped_bytes;      /* since this start */
+    uint64_t kept_bytes;         /* above this size, compacted changes are dropped */
 };
 
 /* Zeros without a quota. */

@@ -5,27 +5,45 @@
 #include "repl/client/request.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <strings.h>
 #include <sys/param.h>
 #include <termios.h>
 #include <unistd.h>
 
-/* A change has a header. A value of more than half a page is rounded up to whole pages. */
+/* A change has a header. If a key and its value exceed half a page, the value is rounded up to whole
+ * pages. With the longest key, that adds 150%. */
 #define CHANGE_BYTES 32u
 #define VALUE_PAGE_BYTES 4096u
 /* The history is dropped in blocks, and other clients write meanwhile. */
 #define USABLE_SHARE 0.9
 /* The part of the timeout that measuring may wait for a cluster that cannot write either. */
 #define TIMEOUT_SHARE 4u
+#define SCRIPT_ANSWER_S 30
+
+/* A script may have a terminal that nobody watches, and must not hang there. A command that somebody
+ * has typed leads its own process group, and waits without a limit. */
+static bool gets_answer(const struct invocation *invocation)
+{
+    if (invocation->session->stdin_is_commands || getpgrp() == getpid()) {
+        (void)fputs("Go on? [y/N] ", stderr);
+        return true;
+    }
+    (void)fprintf(stderr, "Without an answer, this script goes on in %d s. Go on? [y/N] ",
+                  SCRIPT_ANSWER_S);
+    if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, SCRIPT_ANSWER_S * 1000))
+        return true;
+    (void)fputc('\n', stderr);
+    return false;
+}
 
 static int ask_to_go_on(const struct invocation *invocation)
 {
     char answer[16] = "";
     if (invocation->options->yes || invocation->options->dry_run || !isatty(STDOUT_FILENO) ||
-        !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
+        !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp() || !gets_answer(invocation))
         return EXIT_CODE_OK;
-    (void)fputs("Go on? [y/N] ", stderr);
     ssize_t length = read(STDIN_FILENO, answer, sizeof(answer) - 1);
     if (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n"))
         return EXIT_CODE_OK;
@@ -45,16 +63,18 @@ static int read_limit(const struct invocation *invocation, double *ret_limit)
     if (result != CLIENT_ANSWERED)
         return request_check(invocation, &request, result, &error);
     cJSON *status = client_json(answer);
-    *ret_limit = json_get_number(status, "history_limit_bytes", -1);
+    *ret_limit = json_get_number(status, "history_kept_bytes", -1);
+    bool is_older_release = cJSON_HasObjectItem(status, "history_bytes");
     cJSON_Delete(status);
-    if (*ret_limit < 0 && answer->status == 200)
-        WARN(invocation, "the node does not report whether its history has the space to undo this");
-    return EXIT_CODE_OK;
+    if (*ret_limit >= 0 || answer->status / 100 == 4)
+        return EXIT_CODE_OK;
+    WARN(invocation, "the node does not report whether its history has the space to undo this");
+    return is_older_release ? EXIT_CODE_OK : ask_to_go_on(invocation);
 }
 
 static int compare(const struct invocation *invocation, struct replaced replaced, double limit)
 {
-    uint64_t rounding = MIN(replaced.bytes, replaced.keys * VALUE_PAGE_BYTES);
+    uint64_t rounding = MIN(replaced.bytes * 3 / 2, replaced.keys * VALUE_PAGE_BYTES);
     double needed = (double)(replaced.bytes + rounding + replaced.keys * CHANGE_BYTES);
     if (needed <= limit * USABLE_SHARE)
         return EXIT_CODE_OK;

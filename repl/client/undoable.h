@@ -1,6 +1,6 @@
 /* Checks, before the first write of a command, whether the history can keep what the command replaces
  * or deletes. If that is in doubt, it prints a warning, and on a terminal asks whether to go on.
- * Scripts only get the warning. httpd/console/core/undoable.js has the same rule.
+ * A script goes on without an answer. httpd/console/core/undoable.js has the same rule.
  *
  * The functions return an exit code after an error was printed. Nothing must be written then. */
 #pragma once

@@ -219,6 +219,11 @@ static bool is_too_old(const struct recorder *recorder, const struct tree_positi
     return end_ms && end_ms + recorder->age_ms_max < now_ms;
 }
 
+uint64_t recorder_kept_bytes(const struct recorder *recorder)
+{
+    return MIN(recorder->bytes_max, recorder->space_bytes);
+}
+
 uint64_t recorder_limit_bytes(const struct recorder *recorder)
 {
     uint64_t uncompacted = MIN(recorder->uncompacted_bytes_max, recorder->uncompacted_space_bytes);
@@ -228,7 +233,7 @@ uint64_t recorder_limit_bytes(const struct recorder *recorder)
 /* Whether compacted changes are deleted. */
 static bool is_large(const struct recorder *recorder)
 {
-    return recorder_bytes(recorder) > MIN(recorder->bytes_max, recorder->space_bytes);
+    return recorder_bytes(recorder) > recorder_kept_bytes(recorder);
 }
 
 /* Whether the history still reaches back to the compacted revision without the block at `at`. That

@@ -73,6 +73,8 @@ int recorder_flush(struct recorder *recorder);
  * more has to be deleted. */
 int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes);
 
+/* The size above which compacted changes are deleted. */
+uint64_t recorder_kept_bytes(const struct recorder *recorder);
 /* The size above which even uncompacted changes are deleted. */
 uint64_t recorder_limit_bytes(const struct recorder *recorder);
 

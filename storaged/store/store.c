@@ -274,6 +274,7 @@ struct history_status store_history_status(const struct store *store)
 {
     return (struct history_status){.compacted_revision = store->compacted,
                                    .limit_bytes = recorder_limit_bytes(&store->recorder),
+                                   .kept_bytes = recorder_kept_bytes(&store->recorder),
                                    .dropped_bytes = store->recorder.dropped_bytes};
 }
 

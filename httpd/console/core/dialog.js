@@ -22,7 +22,7 @@ export function ask(title, content, actions) {
     document.body.append(dialog);
     dialog.showModal();
     if (!dialog.querySelector('input, select, textarea'))
-      buttons.at(-1)?.focus(); // Enter confirms
+      (dialog.querySelector('.irreversible ~ .actions button') ?? buttons.at(-1))?.focus(); // Enter confirms, unless there is a warning
   });
 }
 

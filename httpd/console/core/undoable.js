@@ -8,13 +8,13 @@ import {readUsage} from './usage.js';
 const CHANGE_BYTES = 32, PAGE_BYTES = 4096, USABLE_SHARE = 0.9;
 
 const warning = (/** @type {string} */ text) =>
-  h('p', {class: 'problem', role: 'alert'}, `${text} To be safe, export the keys first.`);
+  h('p', {class: 'problem irreversible', role: 'alert'}, `${text} To be safe, first export the keys as they are now.`);
 
 /** A paragraph for the dialog, or null if the change can be undone.
  * @param {{keys: number, bytes: number}} replaced the length of the keys and their present values */
 export async function undoWarning({keys, bytes}) {
-  const {history_limit_bytes: limit} = await getJson('/status');
-  const needed = bytes + Math.min(bytes, keys * PAGE_BYTES) + keys * CHANGE_BYTES;
+  const {history_kept_bytes: limit} = await getJson('/status');
+  const needed = bytes + Math.min(1.5 * bytes, keys * PAGE_BYTES) + keys * CHANGE_BYTES;
   return needed > limit * USABLE_SHARE ? warning(`This ${bytes > limit ? 'probably' : 'possibly'} cannot be undone: ` +
     `it takes up to ${size(needed)} of history, and the node keeps ${size(limit)}.`) : null;
 }

@@ -74,7 +74,7 @@ async function restoreGroup(group) {
   });
   const differences = [...found.values()], named = [...again.values()].slice(0, NAMED_MAX).join(', ');
   return askToRestore(`Restore ${nameOf(group)}`, differences, [deletersText(differences), named &&
-    `Written and deleted again later: ${keysText(again.size)}, such as ${named}. A later row has the last value.`]);
+    `Written and deleted again later: ${keysText(again.size)}, such as ${named}. A row above has the last value.`]);
 }
 
 /* ---- the list ---- */

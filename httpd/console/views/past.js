@@ -55,7 +55,7 @@ function showFolder(place, prefix, differences, at, revision) {
     return;
   }
   const restoreAll = () => attempt(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
-    [momentText(at, revision, differences)]));
+    [momentText(at, revision, differences), 'To export the present keys, choose “Back to now” first.']));
   const left = differences.length - SHOWN_MAX;
   fill(place, h('div', {class: 'bar'}, h('strong', {}, `Since then: ${counts}.`),
     h('button', {class: 'primary', onclick: restoreAll}, prefix ? 'Restore this folder' : 'Restore all keys')),

@@ -177,7 +177,7 @@ static int show_and_restore(const struct invocation *invocation, const struct ve
     if (!invocation->options->json || invocation->options->dry_run)
         (void)print_difference(invocation, &versions->newer, &versions->older);
     print_notes(invocation, versions);
-    int exit_code = undoable_check(invocation, replaced);
+    int exit_code = versions->newer.revision[0] ? undoable_check(invocation, replaced) : 0;
     if (exit_code || invocation->options->dry_run)
         return exit_code;
     return restore(invocation, &versions->older, &versions->newer);

@@ -152,14 +152,16 @@ static int check_patterns(const struct undo_plan *plan)
 static int check_undoable(const struct undo_plan *plan)
 {
     struct replaced replaced = {0};
+    bool only_creates = true;
     for (size_t i = 0; i < plan->count; i++) {
         const struct undo_key *key = plan->keys[i];
         if (key->verdict == UNDO_WRITE) {
+            only_creates &= !key->change.revision;
             replaced.keys++;
             replaced.bytes += key->change.key.length + key->value_bytes;
         }
     }
-    return undoable_check(plan->invocation, replaced);
+    return only_creates ? EXIT_CODE_OK : undoable_check(plan->invocation, replaced);
 }
 
 /* ---- writing ---- */

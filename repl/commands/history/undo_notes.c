@@ -23,7 +23,7 @@ static void note_key(const struct undo_plan *plan, const struct undo_key *key)
 {
     bool is_older =
         key->verdict == UNDO_WRITE && plan->invocation->options->deleted && key->newer_revision;
-    if (!is_older && !key->loses_expiry)
+    if (!is_older && !key->lost_lease)
         return;
     const struct buffer *bytes = &key->change.key;
     struct buffer shown = {0}, quoted = {0};
@@ -40,11 +40,14 @@ static void note_key(const struct undo_plan *plan, const struct undo_key *key)
              " %s%s%s",
              name, key->newer_revision, has_escapes ? "-e " : "", name[1] == '-' ? "-- " : "",
              name);
+    else if (key->loses_own_ttl)
+        WARN(plan->invocation,
+             "%s is written without its TTL, and will not expire; put --ttl sets a new one", name);
     else
         WARN(plan->invocation,
-             "%s is written without its lease or TTL, and will not expire; --glob --at %" PRIu64
-             " restores a lease that still lives",
-             name, plan->revision);
+             "%s is written without its lease, and will not expire; if that still lives, put "
+             "--lease %" PRIu64 " attaches the key again",
+             name, key->lost_lease);
     buffer_free(&shown);
     buffer_free(&quoted);
 }
@@ -69,7 +72,7 @@ static void note_deleter(const struct undo_plan *plan, struct undo_key *const *k
     if (keys[count - 1]->revision != keys[0]->revision)
         buffer_printf(&text, " to %" PRIu64, keys[count - 1]->revision);
     if (!is_only_one && strcmp(author, RECORD_NO_AUTHOR) != 0) {
-        buffer_printf(&text, "; to restore only those, add --author ");
+        buffer_printf(&text, "; revert and log --deleted select only those with --author ");
         (void)quote(author, strlen(author), &text);
     }
     (void)FAIL(plan->invocation, EXIT_CODE_OK, "%s%.*s",

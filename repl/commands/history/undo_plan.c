@@ -238,9 +238,11 @@ static int drop_leases(const struct undo_plan *plan)
         uint64_t revision = 0;
         if (key->change.is_delete || (key->verdict != UNDO_WRITE && !is_key))
             continue;
-        if (key->change.revision && !key->change.lease)
+        if (key->change.revision)
             exit_code = listing_seek(&now, buffer_bytes(&key->change.key), &revision);
-        key->loses_expiry = key->change.lease || (revision && now.record.lease);
+        uint64_t present = revision ? now.record.lease : 0;
+        key->lost_lease = present ? present : key->change.lease;
+        key->loses_own_ttl = present ? record_is_own_lease(present, revision) : key->had_own_ttl;
         key->change.lease = 0;
     }
     listing_free(&now);
@@ -281,10 +283,13 @@ int undo_plan_make(struct undo_plan *plan, const char *at)
     const struct invocation *invocation = plan->invocation;
     struct replay replay = {.plan = plan, .is_clock_time = strchr(at, ':')};
     struct buffer prefix = {0};
+    bool is_key =
+        !plan->patterns->is_glob && !plan->patterns->is_prefix; /* revert.c has its values */
     struct changes changes = {.invocation = invocation,
                               .prefix = pattern_prefix(plan->patterns, &prefix),
-                              .is_key = !plan->patterns->is_glob && !plan->patterns->is_prefix,
-                              .query = "&previous=true&authors=true&times=true",
+                              .is_key = is_key,
+                              .query = is_key ? "&previous=true&times=true&keys_only=true"
+                                              : "&previous=true&authors=true&times=true",
                               .on_change = on_change,
                               .context = &replay};
     int exit_code = find_revisions(&changes, at, &plan->moment);

@@ -9,6 +9,7 @@ import pty
 import re
 import shlex
 
+from support.lib.node import output_of
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 from system.clients import undo
@@ -64,7 +65,7 @@ class Notes(undo.Case):
         self.assertIn(f"revert: token:alice has deleted 2 of these keys, at revision {first} to {last}\n",
                       self.revert("*", at, "--deleted", "--dry-run").stderr)
         self.change("bob", {"b": None})
-        found = re.findall(r"warning: (\S+) has deleted (\d).* add (.*)",
+        found = re.findall(r"warning: (\S+) has deleted (\d).* with (.*)",
                            self.revert("*", at, "--deleted", "--dry-run").stderr)
         self.assertEqual([each[:2] for each in found], [("token:alice", "2"), ("token:bob", "1")])
         self.revert("*", at, "--deleted", *shlex.split(found[0][2]))
@@ -72,7 +73,7 @@ class Notes(undo.Case):
 
     def test_leases(self):
         def detached(*words):
-            return re.findall(r"/(\w+)' is written without its lease", self.revert(*words, "--dry-run").stderr)
+            return re.findall(r"/(\w+)' is written without its", self.revert(*words, "--dry-run").stderr)
         lease = int(self.shell("lease", "create", "1h").stdout)
         self.change("root", {"both": "old", "gone": "old", "same": "old"}, lease=lease)
         at = self.change("root", {"now": "old", "no": "old", "ttl": "old"})
@@ -84,10 +85,16 @@ class Notes(undo.Case):
             self.assertEqual({name for key in keys for name in detached(key, at, *options)},
                              {"both", "gone", "now", "ttl"})
         self.assertEqual(detached("no", at) + detached("*", at, "--glob"), [])
-        advice = re.search(r"--glob --at (\d+)", self.shell("revert", self.prefix + "both").stderr)
-        self.assertNotIn("lease", self.records()[b"both"])
-        self.revert("both", advice[1], "--glob")
+        self.assertIn("without its TTL", self.shell("revert", self.prefix + "ttl").stderr)
+        self.assertIn(f"put --lease {lease} ", self.shell("revert", self.prefix + "now").stderr)
+        self.assertNotIn("lease", self.records()[b"now"])
+        self.revert("both", at, "--glob")
         self.assertEqual(self.records()[b"both"]["lease"], lease)
+
+    def test_only_what_a_compaction_leaves_counts(self):
+        for i in range(65):
+            self.change("alice", {str(i): "x" * MIB})
+        self.assertRegex(self.shell("delete", self.prefix, "--prefix").stderr, "probably cannot.* keeps 64.0 MiB")
 
 
 class SmallHistory(undo.Case):
@@ -121,9 +128,9 @@ class SmallHistory(undo.Case):
             for command, answer in ((delete, "n\n"), (f"revert {self.prefix} --glob --at {at}", "\n"),
                                     (f"revert {self.prefix} --prefix --at {at}", "\x04"),
                                     (f"revert {self.prefix}00000 --json", "yes, but not now\n")):
-                status, output = self.on_terminal(f"conure-repl {command}", (QUESTION, answer))
+                status, output = self.on_terminal(f"set -m; conure-repl {command} || exit", (QUESTION, answer))
                 self.assertEqual(status, 1)
-                self.assertRegex(output, "(?s)this probably cannot be undone.* keeps 1.0 MiB.*nothing was changed")
+                self.assertRegex(output, "(?s)this probably cannot be undone.* keeps 1.0 MiB.*\nGo on.*nothing was")
             self.on_terminal("conure-repl", ("> ", delete + "\n"), (QUESTION, "n\n"), ("> ", "exit\n"))
             self.assertIn("cannot be undone",
                           self.on_terminal(f"conure-repl revert {self.prefix} --glob --at {at} --dry-run")[1])
@@ -136,11 +143,25 @@ class SmallHistory(undo.Case):
             status, output = self.on_terminal(line.format(f"delete {self.prefix} --prefix"))
             self.assertEqual((status, "cannot be undone" in output, self.records()), (0, True, {}))
 
+    def test_unattended_script_on_a_terminal(self):
+        self.fill()
+        status, output = self.on_terminal(f"conure-repl delete {self.prefix} --prefix || exit", (QUESTION, ""))
+        self.assertEqual((status, "goes on in 30 s" in output, self.records()), (0, True, {}))
+
+    def test_node_without_storaged(self):
+        launch = f"{self.node.build}/conure-launch", f"--data-dir={self.node.data}"
+        self.addCleanup(self.node.wait_until, "ready", self.node.is_ready)
+        self.addCleanup(output_of, launch[0], "start", "storaged", launch[1])
+        output_of(launch[0], "stop", "storaged", launch[1])
+        status, output = self.on_terminal(f"conure-repl {launch[1]} delete {self.prefix} --prefix", (QUESTION, "n\n"))
+        self.assertEqual((status, "does not report" in output), (1, True))
+
     def test_both_sides_of_the_limit(self):
         """The largest change without a warning can be undone, even if its values waste half of their pages."""
-        for size in 0, 1100, 2000, 4097, 41_000:
+        for size, longer in (0, 0), (2000, 0), (4097, 0), (41_000, 0), (1030, 970):
+            self.prefix += "k" * longer
             length = len(self.prefix) + 5 + size
-            count = int(0.9 * MIB / (length + min(length, 4096) + 32))
+            count = int(0.9 * MIB / (length + min(1.5 * length, 4096) + 32))
             for command in "delete {} --prefix", "revert {} --prefix --at {}":
                 words = command.format(self.prefix, self.change("alice", {"00000": None})).split()
                 self.fill(count + 1, size)

@@ -122,6 +122,7 @@ class SmallHistoryTest(EditorTest):
             self.browser.find("dialog .problem", text)
             self.assertTrue(self.node.get("large/a"))
         self.browser.find("dialog p", f"goes back to revision {at}: the state until")
+        self.assertEqual(self.focused().text, "Cancel")
         self.browser.click("dialog button.danger", "Restore anyway")
         self.wait_for_value("large/a", None)
 
