@@ -4,6 +4,7 @@
 #include "common/accepted_config.h"
 #include "common/config/places.h"
 #include "common/config/value.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -187,12 +188,12 @@ static int yaml_read_document(struct yaml_source *source)
     return code;
 }
 
-/* `text` replaces the content of the file, unless it is NULL or empty. */
-static int yaml_read(const struct config_reader *reader, const char *path, char *text,
+/* `text` replaces the content of the file, unless it is empty. */
+static int yaml_read(const struct config_reader *reader, const char *path, struct buffer text,
                      struct error *error)
 {
     struct yaml_source source = {.path = path, .reader = reader, .error = error};
-    FILE *file = text && text[0] ? fmemopen(text, strlen(text), "r") : fopen(path, "re");
+    FILE *file = text.length ? fmemopen(text.bytes, text.length, "r") : fopen(path, "re");
     if (!file && errno == EACCES)
         return error_set(error, -EACCES,
                          "cannot read configuration file %s: Permission denied; give it to the "
@@ -217,7 +218,7 @@ static int yaml_read(const struct config_reader *reader, const char *path, char 
 
 int config_read_file(const struct config_reader *reader, const char *path, struct error *error)
 {
-    return yaml_read(reader, path, NULL, error);
+    return yaml_read(reader, path, (struct buffer){0}, error);
 }
 
 /* ---- the configuration of a node ---- */
@@ -249,6 +250,12 @@ static int node_take(void *context, const struct config_key *key, const char *te
 int config_read_yaml(struct config *config, const char *path, struct error *error)
 {
     struct node_file file = {config, path};
-    return yaml_read(&(struct config_reader){config_keys, node_take, &file}, path,
-                     getenv(ACCEPTED_CONFIG_VARIABLE), error);
+    const char *accepted = getenv(ACCEPTED_CONFIG_VARIABLE);
+    struct buffer text = {0};
+    buffer_printf(&text, "%s", accepted ? accepted : "");
+    if (!base64_decode(text.bytes, text.length, &text.length))
+        text.length = 0;
+    int code = yaml_read(&(struct config_reader){config_keys, node_take, &file}, path, text, error);
+    buffer_free(&text);
+    return code;
 }

@@ -208,6 +208,17 @@ int reload_run(const struct config *unused, int words_count, char **words)
     return is_complete ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
 }
 
+/* Daemons that keep running get the changed values if they crash. So these keys count as changed until
+ * the next reload, even if the file returns to the earlier values. */
+static void forget_changed(const struct config *config)
+{
+    for (const struct config_key *key = config_keys; key->name; key++)
+        if (scope_of(config, key) != SCOPE_NODE && scope_of(config, key) != SCOPE_START &&
+            is_changed(config, key))
+            setting_of(key)->checksum = ~checksum_of(config, key);
+    (void)save(inherit_shared_fd());
+}
+
 int reload_note_restart(const struct config *unused, int words_count, char **words)
 {
     static struct config config;
@@ -216,6 +227,7 @@ int reload_note_restart(const struct config *unused, int words_count, char **wor
     const struct kind *kind = words_count > 1 ? kinds_find(words[1]) : NULL;
     if (!kind || load(&config, words_count - 1, words + 1, &error))
         return EXIT_CODE_FAILURE;
+    forget_changed(&config);
     /* If another kind has the same settings, it keeps the earlier ones: `reload` must replace both. */
     for (const struct kind *other = kinds; other < kinds + KINDS_COUNT; other++)
         if (other != kind && other->scope == kind->scope && kinds_wanted(other, &config))

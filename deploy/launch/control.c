@@ -2,8 +2,9 @@
  * cannot reach it soon. If a daemon exits while it is starting, the command fails, although the
  * supervisor will try again. If the caller disconnects, the command continues.
  *
- * A reload restarts storaged, raftd and the front ends one after the other, as far as their settings
- * have changed. If one of them does not start, the previous configuration is loaded in the same way. */
+ * A reload restarts raftd, the front ends and storaged one after the other, as far as their settings
+ * have changed. If one of them does not start, the previous configuration is loaded in the same way.
+ * storaged comes last, because no rollback returns the history that a lower limit has dropped. */
 #include "deploy/launch/control.h"
 
 #include "common/datadir.h"
@@ -206,6 +207,11 @@ static bool adopt(struct control *control, const struct config_copy *config,
     if (!strcmp(result, "failed"))
         return false;
     strcpy(node->config.text, config->text);
+    for (struct service *each = node->services; each < node->services + node->services_count;
+         each++) {
+        each->plan.config = node->config.text;
+        control->queued |= each->state == STATE_FAILED ? bit_of(node, each) : 0;
+    }
     int failure = queue_restarts(control, result);
     if (failure)
         snprintf(note, LAUNCH_NOTE_BYTES, "cannot add a process: %s", strerror(-failure));
@@ -268,8 +274,8 @@ static void advance_reload(struct control *control)
             return;
     }
     unsigned queued = node->phase == NODE_STOPPING ? 0 : without_stopped(node, control->queued);
-    unsigned first = queued & (0u - queued);
-    control->restarting = first & front_kinds(node) ? queued : first;
+    unsigned fronts = queued & front_kinds(node), raftd = queued & bit_of(node, &node->services[1]);
+    control->restarting = raftd ? raftd : fronts ? fronts : queued;
     control->queued = queued & ~control->restarting;
     send_event(node, control->restarting, EVENT_RESTART);
 }
@@ -303,18 +309,43 @@ static void call_reload(struct control *control, struct control_call *call)
         respond(call, !call->is_partial, call->note);
 }
 
+/* A daemon that the operator starts gets the present file. The others get it after a crash only if all
+ * could start with it. If conure-admin fails to note this, `reload` restarts the daemon again. */
+static void pass_file(struct node *node, const struct service_kind *kind)
+{
+    char output[LAUNCH_NOTE_BYTES];
+    struct config_copy config;
+    struct child_plan plan = node->admin;
+    node_read_config(node, &config);
+    plan.config = config.text;
+    plan.words[0] = PLAN_CHECK;
+    bool is_accepted = !strcmp(config.text, node->config.text) ||
+                       !node_run_admin(node, plan, output, sizeof(output), NULL);
+    if (is_accepted)
+        strcpy(node->config.text, config.text);
+    for (unsigned i = 0; i < node->services_count; i++)
+        if (node->services[i].kind == kind)
+            node->services[i].plan.config = is_accepted ? node->config.text : "";
+    plan.words[0] = PLAN_RESTART, plan.words[1] = kind->name;
+    (void)node_run_admin(node, plan, output, sizeof(output), NULL);
+}
+
+static bool is_running(const struct node *node, const struct service_kind *kind)
+{
+    for (unsigned i = 0; i < node->services_count; i++)
+        if (node->services[i].kind == kind && node->services[i].state == STATE_READY)
+            return true;
+    return false;
+}
+
 static void call_change(struct node *node, struct control_call *call, const char *verb,
                         enum event event, const struct service_kind *kind)
 {
-    if (event != EVENT_STOP) { /* if this fails, `reload` restarts the daemon again */
-        char output[16];
-        struct child_plan plan = node->admin;
-        node_read_config(node, &node->config);
-        plan.words[0] = PLAN_RESTART, plan.words[1] = kind->name;
-        (void)node_run_admin(node, plan, output, sizeof(output), NULL);
-    }
+    if (event == EVENT_RESTART || (event == EVENT_START && !is_running(node, kind)))
+        pass_file(node, kind);
     logger_info("command", "command=%s child=%s", verb, kind->name);
     call->awaited = 1u << (kind - node->plan->kinds);
+    call->control->queued &= event == EVENT_STOP ? ~call->awaited : ~0u;
     call->goal = event == EVENT_STOP ? STATE_STOPPED : STATE_READY;
     send_event(node, call->awaited, event);
 }

@@ -11,6 +11,7 @@
 #include "common/process/inherit.h"
 #include "common/process/watchdog.h"
 #include "common/signal_names.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -296,6 +297,7 @@ static void restart_for_file(struct node *node, struct service *service)
         return;
     service->checked_ms = loop_now_ms(node->loop);
     plan.words[0] = PLAN_CHECK;
+    plan.config = service->plan.config;
     if (node_run_admin(node, plan, output, sizeof(output), &error) || strcmp(output, "ok") != 0) {
         logger_error("file_not_applied", "child=%s reason=%s", service->name,
                      logger_quoted(quoted, sizeof(quoted), output[0] ? output : error.text));
@@ -388,7 +390,8 @@ int node_resize(struct node *node, const struct service_kind *kind, unsigned cou
 
 void node_read_config(const struct node *node, struct config_copy *ret_copy)
 {
-    char *text = ret_copy->text;
+    uint8_t text[LAUNCH_CONFIG_BYTES_MAX];
+    struct buffer coded = {0};
     int fd = openat(node->plan->directory_fd, node->plan->config_path,
                     O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     ssize_t length = fd < 0 ? -1 : pread(fd, text, LAUNCH_CONFIG_BYTES_MAX, 0);
@@ -396,9 +399,11 @@ void node_read_config(const struct node *node, struct config_copy *ret_copy)
         (void)close(fd);
     if (length == 0) /* an empty file has a copy, too */
         text[length++] = '\n';
-    bool fits =
-        length > 0 && (size_t)length < LAUNCH_CONFIG_BYTES_MAX && !memchr(text, 0, (size_t)length);
-    text[fits ? length : 0] = '\0';
+    if (length > 0 && (size_t)length < LAUNCH_CONFIG_BYTES_MAX)
+        base64_append(&coded, text, (size_t)length);
+    buffer_append(&coded, "", 1);
+    memcpy(ret_copy->text, coded.bytes, coded.length);
+    buffer_free(&coded);
 }
 
 int node_open(struct node *node, struct loop *loop, const struct plan *plan, const char *programs,

@@ -26,7 +26,7 @@ struct responder {
 
 /* A copy of the configuration file. Empty: there is none, and each process reads the file. */
 struct config_copy {
-    char text[LAUNCH_CONFIG_BYTES_MAX];
+    char text[LAUNCH_CONFIG_BYTES_MAX / 3 * 4 + 1]; /* base64 */
 };
 
 struct node {

@@ -31,6 +31,7 @@ BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 LAUNCH = BUILD / "conure-launch"
 FRONTS = {"httpd", "etcdd"}
 QUOTA = 7 << 30
+NEW_MS = 5000  # LAUNCH_NEW_MS
 
 
 def launch(node, *words):
@@ -137,18 +138,18 @@ class Reload(unittest.TestCase):
 
     def test_it_waits_for_an_earlier_reload(self):
         before = daemons(self.node)
-        edit(self.node, quota=QUOTA, audit="writes")
+        edit(self.node, quota=QUOTA, scrub_interval="7d")
         with socket.socket(socket.AF_UNIX) as second:
-            with frozen(before["storaged"]):
+            with frozen(before["raftd"]):
                 os.kill(self.node.pid("launch"), signal.SIGHUP)
-                self.node.wait_until("a restart", lambda: daemons(self.node, "state")["storaged"] == "restarting")
+                self.node.wait_until("a restart", lambda: daemons(self.node, "state")["raftd"] == "restarting")
                 second.connect(str(self.node.data / "run/launch.sock"))
                 second.sendall(b"reload\n")
                 self.assertEqual(daemons(self.node), before)
                 self.assertRaises(BlockingIOError, second.recv, 1, socket.MSG_DONTWAIT)
             second.settimeout(PATIENCE_S)
             self.assertTrue(json.loads(second.recv(4096))["ok"])
-        self.assertEqual({name for name, _ in daemons(self.node).items() & before.items()}, {"raftd"})
+        self.assertEqual({name for name, _ in daemons(self.node).items() & before.items()}, FRONTS)
         self.expect_quota()
 
     def test_refused_file_changes_nothing(self):
@@ -162,12 +163,47 @@ class Reload(unittest.TestCase):
                 self.expect_quota()
         self.expect(0, "has not changed", quota=QUOTA)
 
+    def test_restart_passes_a_refused_file_to_no_other_daemon(self):
+        self.expect(1, "nothing was changed", tls_key=self.node.folder / "missing", quota=QUOTA)
+        for command in "start httpd", "restart storaged":
+            self.assertEqual(launch(self.node, *command.split()).returncode, 0)
+        self.crash_each()
+        self.expect_quota()
+
+    def test_corrected_file_starts_a_failed_daemon(self):
+        self.node.wait_until("all run", lambda: set(daemons(self.node, "state").values()) == {"ready"})
+        until_ms = daemons(self.node, "uptime_ms")["raftd"] + NEW_MS
+        self.node.wait_until("a failure no longer ends the node",
+                             lambda: daemons(self.node, "uptime_ms")["raftd"] > until_ms)
+        edit(self.node, misspelt=1)
+        self.assertEqual(launch(self.node, "restart", "storaged").returncode, 1)
+        self.expect(0, "has not changed")
+        self.assertEqual(set(daemons(self.node, "state").values()), {"ready"})
+
+    def test_change_that_only_some_daemons_got_is_taken_back(self):
+        edit(self.node, quota=QUOTA, value_bytes_max=7)
+        launch(self.node, "restart", "httpd")
+        self.expect(0, "^value_bytes_max: applied; quota: applied$")
+
+    def test_files_of_editors_are_kept_for_a_crash(self):
+        edit(self.node, quota=QUOTA)
+        text = self.node.config.read_text()
+        for content in text.replace("\n", "\r\n").encode("utf-16"), text.encode().ljust((64 << 10) - 1, b"#"):
+            self.node.config.write_bytes(content)
+            self.assertEqual(launch(self.node, "reload").returncode, 0)
+            edit(self.node, misspelt=1)
+            self.crash_each()
+            self.expect_quota()
+
     def test_rollback_if_a_daemon_does_not_start(self):
         self.expect(0, "applied", quota=QUOTA)
+        storaged_starts = self.node.output().count("event=child_started child=storaged")
         with socket.create_server(("127.0.0.1", 0)) as taken:
             self.expect(1, "nothing was changed: raftd did not start", raft_addr=f"127.0.0.1:{taken.getsockname()[1]}",
                         http_processes=2)
             self.assertEqual(list(daemons(self.node, "state").values()), ["ready"] * 4)
+            before_rollback = self.node.wait_until("the log", lambda: self.node.output().rpartition("did not start")[0])
+            self.assertEqual(before_rollback.count("event=child_started child=storaged"), storaged_starts)
             self.crash_each()
         self.expect_quota()
         self.expect(0, "has not changed", quota=QUOTA)
