@@ -122,6 +122,22 @@ int founder_check(const struct config *config, struct error *reason)
     return code ? code : await_seeds(config, reason);
 }
 
+/* A removed node is not always told so. False if the member `seed` does not show its list. */
+static bool was_removed(const struct config *config, const char *seed)
+{
+    char header[HEADER_BYTES];
+    make_header(config, header);
+    struct fetched response = fetch(
+        config, (struct fetch_call){
+                    .url = seed, .path = "/raft/config", .header = header, .is_client = true});
+    const cJSON *servers = json_get(response.json, "servers"), *server;
+    bool is_absent = cJSON_GetArraySize(servers) > 0;
+    cJSON_ArrayForEach(server, servers) is_absent &=
+        strcmp(json_get_text(server, "id"), config->node_id) != 0;
+    fetched_free(&response);
+    return is_absent;
+}
+
 int founder_check_rivals(const struct formation_own *own, struct error *error)
 {
     struct seed_answer answers[LIMIT_SEEDS_MAX];
@@ -131,7 +147,10 @@ int founder_check_rivals(const struct formation_own *own, struct error *error)
     if (formation.step != FORMATION_YIELD)
         return 0;
     const char *seed = own->config->seeds[formation.seed];
-    if (!strcmp(answers[formation.seed].cluster_id, own->cluster_id))
+    bool is_own_cluster = !strcmp(answers[formation.seed].cluster_id, own->cluster_id);
+    if (is_own_cluster && answers[formation.seed].has_leader && was_removed(own->config, seed))
+        return 0; /* the cluster loses no member */
+    if (is_own_cluster)
         return error_set(error, -EEXIST,
                          "%.100s runs, and this node's cluster has a quorum at least with this "
                          "node: nothing was changed. Start this node again, with an empty data_dir "

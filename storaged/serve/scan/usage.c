@@ -128,7 +128,7 @@ static struct bytes innermost_name(const struct usage *usage)
 
 /* A folder with nothing but one subfolder would only repeat its row. With `keeps_folders`, there are
  * the rows with colons and those without. But the rows of a single level should not overlap, so there
- * "tenant:" gives way to "tenant:a/" and "tenant:b/". */
+ * "tenant:" is replaced by "tenant:a/" and "tenant:b/". */
 static bool has_row(const struct usage *usage, const struct level *level, bool is_delimited)
 {
     if (usage->wanted.keeps_folders && is_delimited &&

@@ -221,6 +221,15 @@ class Recover(Case):
         self.expect_yield(c.spawn(), "seed_is_rival", "still_a_member")
         a.shell("put", "live", "still")
 
+    def test_on_a_removed_node(self) -> None:
+        a, _, c = self.form(3, has_key=True)
+        c.stop()  # so it does not learn of its removal
+        self.refuses(launch(c, "recover", "--yes", "--node-id=stranger"))
+        a.shell("remove", c.name)
+        a.shell("token", "create", "admin", "--all")
+        wait_for("a seed that knows its leader", lambda: launch(c, "recover", "--yes")[0] == 0)
+        self.expect_yield(c.spawn(), "seed_is_rival")
+
     def test_on_several_survivors(self) -> None:
         a, b, c = nodes = self.form(3)
         stop_all(nodes)
