@@ -52,7 +52,7 @@ ALL = {
 }
 NIGHTLY = {
     "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments", setup="nightly"),
-    "load": Part("nightly", without="faults bench models memtable mutants analyzer fuzzers packages programs",
+    "load": Part("nightly", without="faults bench models memtable mutants analyzer fuzzers packages programs scripts",
                  packages=SYSTEM, setup="nightly"),
     "bench": Part("bench", packages="quick system browser", setup="nightly"),
     "models": Part("models", packages="git", setup="nightly"),
@@ -62,6 +62,7 @@ NIGHTLY = {
     "fuzzers": Part("fuzzers", packages="fuzzers", build="build-fuzz", setup="nightly"),
     "threads": Part("threads", build="build-threads"),
     "sanitizers": Part("heavy", "integration", packages=SYSTEM, build="build-sanitize"),
+    "scripts": Part("scripts", packages=SYSTEM, setup="nightly"),
     "programs": Part("programs", packages=f"{SYSTEM} go", setup="nightly"),
     "packages": Part("packages", packages=f"{SYSTEM} debootstrap nspawn", setup="nightly"),
 }
