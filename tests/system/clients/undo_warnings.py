@@ -175,6 +175,12 @@ class SmallHistory(undo.Case):
                 self.assertEqual(self.shell("scan", self.prefix).stdout, before)
                 self.shell("delete", self.prefix, "--prefix")
 
+    def test_empty_prefix_is_refused_without_a_warning(self):
+        self.fill()
+        with self.unchanged():
+            status, output = self.on_terminal("conure-repl delete '' --prefix")
+        self.assertEqual((status != 0, output.count("\n"), "empty" in output), (True, 1, True), output)
+
     def test_rights(self):
         self.fill()
         self.token = self.node.shell("token", "create", "other", "--write", "other/")

@@ -195,6 +195,13 @@ class Reload(unittest.TestCase):
             self.crash_each()
             self.expect_quota()
 
+    def test_file_that_is_too_large_for_a_copy(self):
+        edit(self.node, quota=QUOTA)
+        self.node.config.write_text("#" * (64 << 10) + "\n" + self.node.config.read_text())
+        self.assertEqual(launch(self.node, "reload").stdout, "quota: applied\n")
+        self.crash_each()
+        self.expect_quota()
+
     def test_rollback_if_a_daemon_does_not_start(self):
         self.expect(0, "applied", quota=QUOTA)
         storaged_starts = self.node.output().count("event=child_started child=storaged")
