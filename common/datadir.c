@@ -276,6 +276,11 @@ int datadir_lock(const char *name, unsigned wait_ms, int *ret_fd, struct error *
     if (code)
         return code;
     code = lock_sign(*ret_fd);
+    if (code == -EAGAIN || code == -EACCES) /* the file system has only one kind of lock */
+        return error_set(error, code,
+                         "cannot lock %s: data_dir needs a local disk, not NFS or another "
+                         "network file system",
+                         path);
     return code ? error_set_errno(error, code, "cannot lock %s", path) : 0;
 }
 

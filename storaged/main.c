@@ -211,8 +211,10 @@ static int prepare(struct storaged *storaged, const struct config *config, struc
     if (!code)
         code = prepare_store(error);
     (void)memory_limit_bytes(); /* the sandbox hides it */
+    if (!code && config->backup_dir[0])
+        code = archive_writer_new(&storaged->archive_options.writer, config, error);
     if (!code)
-        code = sandbox_enter("storaged", NULL, config->backup_dir, error);
+        code = sandbox_enter("storaged", NULL, NULL, error);
     pager_guard_maps(on_map_lost);
     if (pager_file_bytes_max() < PAGER_FILE_BYTES_MAX)
         logger_info("small_address_space", "store_bytes_max=%llu",
@@ -229,6 +231,7 @@ static int start_archive(struct storaged *storaged, const struct config *config)
     storaged->archive_options = (struct archive_options){.loop = storaged->loop,
                                                          .store = storaged->store,
                                                          .fetcher = storaged->fetcher,
+                                                         .writer = storaged->archive_options.writer,
                                                          .backup_dir = config->backup_dir,
                                                          .node_id = config->node_id,
                                                          .bytes_max = config->backup_bytes_max};
@@ -270,6 +273,7 @@ static int run(struct storaged *storaged)
                 (unsigned long long)store_durable_index(storaged->store));
     catch_up_close(&storaged->catch_up);
     archive_free(storaged->archive);
+    archive_writer_free(storaged->archive_options.writer);
     storaged_free_parts(storaged);
     return EXIT_CODE_OK;
 }

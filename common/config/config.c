@@ -1,5 +1,6 @@
 #include "common/config/config.h"
 
+#include "common/config/backup_dir.h"
 #include "common/config/environment.h"
 #include "common/config/value.h"
 #include "common/datadir.h"
@@ -431,19 +432,6 @@ static int config_protect(struct config *config, struct error *error)
                      text);
 }
 
-/* A lost disk must not take the backup with it, and the sandboxes of the other daemons hide data_dir. */
-static int check_backup_dir(const struct config *config, struct error *error)
-{
-    char data[LIMIT_PATH_BYTES_MAX], backup[LIMIT_PATH_BYTES_MAX];
-    if (!config->backup_dir[0] || !realpath(config->data_dir, data) ||
-        !realpath(config->backup_dir, backup))
-        return 0; /* a directory that does not exist yet contains nothing */
-    size_t length = strlen(data);
-    if (strncmp(data, backup, length) || (backup[length] && backup[length] != '/'))
-        return 0;
-    return error_set(error, -EINVAL, "backup_dir (%s) must not be in data_dir (%s)", backup, data);
-}
-
 static bool overlap(const struct config_address *a, const struct config_address *b)
 {
     return a->port == b->port && (config_is_wildcard(a->host) || config_is_wildcard(b->host) ||
@@ -486,7 +474,9 @@ static int config_check(const struct config *config, struct error *error)
                          "initial_token_file with seeds needs cluster_key_file: the seeds admit no "
                          "node without it");
     int code = check_etcd_address(config, error);
-    return code ? code : check_backup_dir(config, error);
+    if (!code && backup_dir_is_local(config, config->data_dir)) /* otherwise its writer checks */
+        code = backup_dir_check(config, config->data_dir, error);
+    return code;
 }
 
 /* Errors other than "does not exist" are reported when the file is used. */

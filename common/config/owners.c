@@ -1,5 +1,6 @@
 #include "common/config/owners.h"
 
+#include "common/config/backup_dir.h"
 #include "common/datadir.h"
 
 #include <errno.h>
@@ -72,7 +73,13 @@ int owners_check(const struct config *config, const char *data_dir, uid_t user, 
     if (user == 0)
         return 0;
     int code = search(config, data_dir, config->data_dir, is_own_data, user, error);
-    return code || !config->backup_dir[0]
+    return code || !backup_dir_is_local(config, data_dir)
                ? code
-               : search(config, config->backup_dir, config->backup_dir, is_own_backup, user, error);
+               : owners_check_backup(config, user, error);
+}
+
+int owners_check_backup(const struct config *config, uid_t user, struct error *error)
+{
+    const char *path = config->backup_dir;
+    return user == 0 ? 0 : search(config, path, path, is_own_backup, user, error);
 }

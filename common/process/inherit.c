@@ -11,17 +11,19 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+union control {
+    struct cmsghdr header;
+    char bytes[CMSG_SPACE(sizeof(int))];
+};
+
 /* Sends the lines, and a copy of the descriptor if `passed_fd` is not negative. Returns true if the
  * queue is full. */
 static bool notify_send(int fd, const struct sockaddr_un *address, socklen_t address_bytes,
                         const char *lines, int passed_fd)
 {
-    union {
-        struct cmsghdr header;
-        char bytes[CMSG_SPACE(sizeof(int))];
-    } control = {.header = {.cmsg_level = SOL_SOCKET,
-                            .cmsg_type = SCM_RIGHTS,
-                            .cmsg_len = CMSG_LEN(sizeof(int))}};
+    union control control = {.header = {.cmsg_level = SOL_SOCKET,
+                                        .cmsg_type = SCM_RIGHTS,
+                                        .cmsg_len = CMSG_LEN(sizeof(int))}};
     struct iovec part = {.iov_base = (char *)(uintptr_t)lines, .iov_len = strlen(lines)};
     struct msghdr message = {.msg_name = (struct sockaddr_un *)(uintptr_t)address,
                              .msg_namelen = address_bytes,
@@ -63,6 +65,25 @@ void inherit_store_fd(int fd, const char *name)
     char lines[320];
     snprintf(lines, sizeof(lines), "FDSTORE=1\nFDNAME=%s", name);
     (void)notify(lines, fd);
+}
+
+void inherit_send_fd(int socket_fd, int fd)
+{
+    (void)notify_send(socket_fd, NULL, 0, "\n", fd);
+}
+
+int inherit_receive_fd(int socket_fd)
+{
+    union control control;
+    char byte;
+    int fd = -1;
+    struct msghdr message = {.msg_iov = &(struct iovec){&byte, 1},
+                             .msg_iovlen = 1,
+                             .msg_control = control.bytes,
+                             .msg_controllen = CMSG_LEN(sizeof(int))};
+    if (TEMP_FAILURE_RETRY(recvmsg(socket_fd, &message, 0)) == 1 && CMSG_FIRSTHDR(&message))
+        memcpy(&fd, CMSG_DATA(&control.header), sizeof(int));
+    return fd;
 }
 
 int inherit_shared_fd(void)

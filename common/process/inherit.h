@@ -36,3 +36,7 @@ int inherit_listen_fd(void);
 #define INHERIT_SHARED_VARIABLE "CONURE_SHARED_FD"
 /* Returns the descriptor, or -1 if there is none. */
 int inherit_shared_fd(void);
+
+/* Pass a descriptor to a child that already runs, over a socket pair. -1: the parent has closed it. */
+void inherit_send_fd(int socket_fd, int fd);
+int inherit_receive_fd(int socket_fd);

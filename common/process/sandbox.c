@@ -37,6 +37,7 @@ static const struct profile {
     bool connects; /* otherwise it cannot reach run/admin.sock or the sockets of other programs */
 } profiles[] = {
     {.name = "storaged", .writes = {DATADIR_STORE_PATH, DATADIR_RUN_PATH}, .listens = true},
+    {.name = "backup", .writes = {DATADIR_STORE_PATH}}, /* storaged/archive/writer.h */
     {.name = "raftd",
      .writes = {DATADIR_RAFT_PATH, DATADIR_RUN_PATH},
      .uses_network = true,
@@ -266,6 +267,10 @@ static int allow_reading(int rules_fd, const char *const *paths)
 static int allow_all(int rules_fd, const struct profile *profile, const char *const *files,
                      const char *writable)
 {
+    /* A rule belongs to an inode, and /proc creates new ones after the kernel has dropped its cache of
+     * names. A descriptor that is never closed prevents that. */
+    (void)open("/proc/self", O_PATH | O_CLOEXEC);
+    (void)open("/proc/sys", O_PATH | O_CLOEXEC);
     int code = allow_reading(rules_fd, readable);
     if (!code && profile->uses_network)
         code = allow(rules_fd, "/etc", READ);

@@ -26,9 +26,11 @@ static void on_stop_signal(void *context, int signal_number)
     front_drain(context);
 }
 
-/* Landlock cannot hide one file of a directory. */
+/* Landlock cannot hide one file of a directory. Without Landlock, sandbox_enter has already warned. */
 static void warn_if_key_is_readable(const struct config *config)
 {
+    if (!sandbox_hides("/"))
+        return;
     int fd =
         config->cluster_key_file[0] ? open(config->cluster_key_file, O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0)
@@ -36,7 +38,7 @@ static void warn_if_key_is_readable(const struct config *config)
     (void)close(fd);
     logger_warning("sandbox_incomplete",
                    "missing=cluster_key_file reason=\"%s can read it, because it is in the "
-                   "directory of tls_cert, tls_key or tls_client_ca\"",
+                   "directory of tls_cert, tls_key or tls_client_ca, or below /usr\"",
                    program->name);
 }
 

@@ -2,12 +2,10 @@
 
 #include "common/buffer.h"
 #include "common/clock.h"
-#include "common/file.h"
 #include "common/logger.h"
 #include "proto/contracts/revisions.h"
 #include "proto/message.h"
 #include "proto/raft/snapshot.h"
-#include "storaged/archive/disk.h"
 #include "storaged/archive/log.h"
 #include "storaged/store/view_chunks.h"
 
@@ -17,29 +15,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define BLOCK_BYTES (1u << 20) /* so many bytes are written without waiting */
 /* Of a base copy. Clients wait for about 0.2 ms while a chunk is read. */
 #define CHUNK_BYTES (64u << 10)
 #define CHUNK_RECORDS 1024u
 #define VIEW_MS_MAX (24u * 3600 * 1000)
-
-/* What the worker thread does next, in this order. A part that has been done is emptied, so the
- * rest can be done later if the disk is full. */
-struct archive_step {
-    bool opens;
-    bool forgets;          /* the folder contains other data, so a new one is created */
-    struct buffer entries; /* as in APPLY */
-    uint64_t entries_last, time_ms;
-    bool begins_base;
-    uint64_t base_index, base_time_ms;
-    enum bulk_format base_format;
-    struct buffer chunk;
-    bool is_last_chunk;
-    struct bulk_end end;
-    uint8_t configuration[LIMIT_CONFIGURATION_BYTES_MAX];
-    bool has_made_space;
-    struct error error;
-};
 
 struct archive {
     struct archive_options options;
@@ -51,7 +30,7 @@ struct archive {
     uint64_t pending_last, pending_since_ms;
     uint64_t idle_index, idle_ms; /* of the last archive_on_idle, in ms since 1970 */
     uint64_t mark_ms;             /* the log gets this time; 0: none */
-    struct loop_timer timer;
+    struct loop_timer timer, silence_timer;
     bool is_open, is_failing, is_finishing;
     bool is_replaced; /* the store, since the folder was opened */
     bool flushes;     /* the entries must be written without waiting for more */
@@ -76,65 +55,6 @@ static void continue_after(struct archive *archive, uint64_t ms)
 {
     struct loop *loop = archive->options.loop;
     loop_timer_set(loop, &archive->timer, loop_now_ms(loop) + ms, archive_continue, archive);
-}
-
-/* ---- in the worker thread ---- */
-
-static int run_entries(struct archive *archive)
-{
-    struct archive_step *step = &archive->step;
-    int code = step->entries.length ? archive_disk_append(&archive->disk, &step->entries,
-                                                          step->entries_last, step->time_ms)
-                                    : 0;
-    if (!code)
-        buffer_clear(&step->entries, 2 * BLOCK_BYTES);
-    return code;
-}
-
-static int run_base(struct archive *archive)
-{
-    struct archive_step *step = &archive->step;
-    struct archive_disk *disk = &archive->disk;
-    int code = 0;
-    if (step->begins_base)
-        code =
-            archive_disk_begin_base(disk, step->base_index, step->base_time_ms, step->base_format);
-    step->begins_base = false;
-    if (!code && step->chunk.length)
-        code = archive_disk_add_chunk(disk, &step->chunk);
-    if (!code && step->is_last_chunk)
-        code = archive_disk_end_base(disk, &step->end);
-    if (code)
-        archive_disk_abandon_base(disk);
-    return code;
-}
-
-static int run_step(void *context)
-{
-    struct archive *archive = context;
-    struct archive_step *step = &archive->step;
-    step->has_made_space = false;
-    int code = step->opens && step->forgets ? archive_disk_forget() : 0;
-    if (!code && step->opens)
-        return archive_disk_open(&archive->disk, &step->error);
-    if (!code)
-        code = run_entries(archive);
-    if (!code)
-        code = run_base(archive);
-    bool is_full = file_lacks_space(code);
-    step->has_made_space = is_full && archive_disk_make_space(&archive->disk);
-    if (code)
-        (void)error_set_errno(&step->error, code, "cannot write to %s", archive->disk.folder);
-    step->forgets = code == -EILSEQ;
-    if (step->forgets)
-        (void)error_set(
-            &step->error, code,
-            "%s contains other changes, because an older copy of the data directory was "
-            "put back: a new backup begins",
-            archive->disk.folder);
-    if (code && !(is_full && archive->disk.log_fd))
-        archive_disk_close(&archive->disk);
-    return code;
 }
 
 /* ---- base copies ---- */
@@ -232,15 +152,30 @@ static void read_chunk(struct archive *archive)
 
 /* ---- results of the worker thread ---- */
 
+static void note_failure(struct archive *archive, const struct error *error)
+{
+    char reason[600];
+    archive->failure = *error;
+    if (!archive->is_failing)
+        logger_warning("backup_failed", "reason=%s",
+                       logger_quoted(reason, sizeof(reason), error->text));
+    archive->is_failing = true;
+}
+
+static void on_silence(void *context)
+{
+    struct archive *archive = context;
+    struct error error;
+    (void)error_set(&error, 0, "the volume of backup_dir %s does not respond",
+                    archive->options.backup_dir);
+    note_failure(archive, &error);
+}
+
 static void on_failure(struct archive *archive)
 {
     struct archive_step *step = &archive->step;
-    char reason[600];
-    archive->failure = step->error;
-    if (!archive->is_failing && !step->has_made_space)
-        logger_warning("backup_failed", "reason=%s",
-                       logger_quoted(reason, sizeof(reason), step->error.text));
-    archive->is_failing = archive->is_failing || !step->has_made_space;
+    if (!step->has_made_space)
+        note_failure(archive, &step->error);
     archive->is_open = archive->is_open && archive->disk.lock_fd;
     if (archive->view || step->begins_base)
         abandon_base(archive, step->has_made_space ? 0 : ARCHIVE_BASE_RETRY_MS);
@@ -318,6 +253,7 @@ static void on_step_done(void *context, int code)
     struct archive *archive = context;
     struct archive_step *step = &archive->step;
     bool is_opened = step->opens, is_base_complete = step->is_last_chunk;
+    loop_timer_cancel(archive->options.loop, &archive->silence_timer);
     if (!code) {
         archive->written_index = archive->disk.last_index;
         archive->written_ms =
@@ -329,7 +265,7 @@ static void on_step_done(void *context, int code)
         return;
     }
     step->chunk.length = 0;
-    step->is_last_chunk = false;
+    step->begins_base = step->is_last_chunk = false;
     if (is_opened)
         on_opened(archive);
     else if (archive->is_failing)
@@ -363,8 +299,8 @@ static void take_entries(struct archive *archive, bool takes_all)
 {
     struct archive_step *step = &archive->step;
     uint64_t waited_ms = loop_now_ms(archive->options.loop) - archive->pending_since_ms;
-    if (!archive->pending.length ||
-        !(takes_all || archive->pending.length >= BLOCK_BYTES || waited_ms >= ARCHIVE_WAIT_MS))
+    if (!archive->pending.length || !(takes_all || archive->pending.length >= ARCHIVE_STEP_BYTES ||
+                                      waited_ms >= ARCHIVE_WAIT_MS))
         return;
     struct buffer empty = step->entries;
     step->entries = archive->pending;
@@ -388,8 +324,20 @@ static void fill_step(struct archive *archive)
         read_chunk(archive);
 }
 
+/* In the worker thread. */
+static int run_step(void *context)
+{
+    struct archive *archive = context;
+    struct archive_writer *writer = archive->options.writer;
+    return writer ? archive_writer_run(writer, &archive->step, &archive->disk)
+                  : archive_step_run(&archive->step, &archive->disk);
+}
+
 static void submit(struct archive *archive)
 {
+    struct loop *loop = archive->options.loop;
+    loop_timer_set(loop, &archive->silence_timer, loop_now_ms(loop) + ARCHIVE_SILENT_MS, on_silence,
+                   archive);
     archive->job = (struct worker_job){.run = run_step, .done = on_step_done, .context = archive};
     worker_submit(archive->worker, &archive->job);
 }
@@ -443,7 +391,7 @@ void archive_on_idle(struct archive *archive)
     archive->mark_ms = index == archive->idle_index ? archive->idle_ms : 0;
     archive->idle_index = index;
     archive->idle_ms = clock_wall_ms();
-    if (archive->mark_ms && !archive->is_failing)
+    if (archive->mark_ms && !(archive->is_failing && loop_timer_is_set(&archive->timer)))
         archive_continue(archive);
 }
 
@@ -460,7 +408,8 @@ void archive_on_turn_end(struct archive *archive)
 {
     struct store *store = archive->options.store;
     uint64_t checkpoint = store_checkpoint_is_open(store) ? store_durable_index(store) + 1 : 0;
-    if ((checkpoint && checkpoint != archive->checkpoint) || archive->pending.length >= BLOCK_BYTES)
+    if ((checkpoint && checkpoint != archive->checkpoint) ||
+        archive->pending.length >= ARCHIVE_STEP_BYTES)
         archive_flush(archive);
     archive->checkpoint = checkpoint;
 }
@@ -511,6 +460,8 @@ void archive_free(struct archive *archive)
     if (!archive)
         return;
     archive->is_finishing = true;
+    if (archive->options.writer)
+        archive_writer_hurry(archive->options.writer);
     end_view(archive);             /* the next start begins another base copy */
     worker_drain(archive->worker); /* each step that ends begins the next one */
     if (!archive->is_failing && archive->is_open)
@@ -518,7 +469,8 @@ void archive_free(struct archive *archive)
     worker_free(archive->worker);
     loop_timer_cancel(archive->options.loop, &archive->timer);
     end_view(archive);
-    archive_disk_close(&archive->disk);
+    if (!archive->options.writer)
+        archive_disk_close(&archive->disk);
     buffer_free(&archive->pending);
     buffer_free(&archive->step.entries);
     buffer_free(&archive->step.chunk);

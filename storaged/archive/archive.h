@@ -1,8 +1,8 @@
 /* Continuous backup: writes a base copy of the store to backup_dir, and then every applied entry, so
  * that any moment can be restored (archive/restore.h). Owner: storaged.
  *
- * The event loop only collects entries in memory and reads the base copy in small chunks. A thread of
- * its own writes them (archive/disk.h), so a slow or full disk delays neither clients nor checkpoints.
+ * The event loop only collects entries in memory and reads the base copy in small chunks. A thread passes
+ * them to the writer (archive/writer.h), so a slow or full disk delays neither clients nor checkpoints.
  * If the entries that wait exceed ARCHIVE_PENDING_BYTES_MAX, they are lost for the backup, and a new
  * base copy begins as soon as the disk accepts data.
  *
@@ -12,6 +12,7 @@
 
 #include "common/worker.h"
 #include "proto/status/status.h"
+#include "storaged/archive/writer.h"
 #include "storaged/store/fetcher.h"
 
 #define ARCHIVE_WAIT_MS 1000u /* entries are written at the latest after this time */
@@ -25,15 +26,16 @@ struct archive;
 struct archive_options {
     struct loop *loop;
     struct store *store;
-    struct fetcher *fetcher; /* may be NULL */
-    const char *backup_dir;  /* a copy is not made */
+    struct fetcher *fetcher;       /* may be NULL */
+    struct archive_writer *writer; /* NULL: the thread itself writes */
+    const char *backup_dir;        /* a copy is not made */
     const char *node_id;
     uint64_t bytes_max; /* for all files, if they can be so small */
 };
 
 /* Returns 0 or a negative errno. */
 int archive_new(struct archive **ret_archive, const struct archive_options *options);
-/* Writes what is in memory, unless the disk has failed. */
+/* Writes what is in memory, unless the disk has failed or is silent. */
 void archive_free(struct archive *archive);
 
 /* Must be called for each entry, after it was applied. */

@@ -119,12 +119,9 @@ int archive_disk_open(struct archive_disk *disk, struct error *error)
     archive_disk_close(disk);
     int code = access(disk->backup_dir, F_OK) < 0 ? -errno : find_folder(disk);
     if (code)
-        return error_explain(error,
-                             error_set_errno(error, code,
-                                             "cannot use backup_dir %s (if you have corrected "
-                                             "this, run conure-launch restart storaged)",
-                                             disk->backup_dir),
-                             disk->backup_dir);
+        return error_explain(
+            error, error_set_errno(error, code, "cannot use backup_dir %s", disk->backup_dir),
+            disk->backup_dir);
     code = lock_folder(disk);
     if (code == -EWOULDBLOCK)
         return error_set(error, -EBUSY, "%s is in use by another node", disk->folder);
@@ -134,6 +131,14 @@ int archive_disk_open(struct archive_disk *disk, struct error *error)
         return 0;
     archive_disk_close(disk);
     return error_set_errno(error, code, "cannot use %s", disk->folder);
+}
+
+int archive_disk_check_folder(const struct archive_disk *disk)
+{
+    struct stat named, opened;
+    if (stat(disk->folder, &named) || fstat(disk->lock_fd, &opened))
+        return -errno;
+    return named.st_dev == opened.st_dev && named.st_ino == opened.st_ino ? 0 : -ESTALE;
 }
 
 static void close_log(struct archive_disk *disk)

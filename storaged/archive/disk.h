@@ -1,5 +1,5 @@
 /* Writes the files of a continuous backup (archive.h). Everything here may wait for the disk, so only
- * the worker thread of the archive calls it. Owner: storaged. */
+ * a step (step.h) calls it. Owner: storaged. */
 #pragma once
 
 #include "common/buffer.h"
@@ -36,6 +36,8 @@ struct archive_disk {
 /* Opens the folder of this node, or creates it, and finds the end of its log. The text of an error
  * says what an operator can do. */
 int archive_disk_open(struct archive_disk *disk, struct error *error);
+/* Fails if the path no longer leads to the open folder, for example because a volume now covers it. */
+int archive_disk_check_folder(const struct archive_disk *disk);
 void archive_disk_close(struct archive_disk *disk);
 /* The next archive_disk_open creates a new folder. */
 int archive_disk_forget(void);

@@ -284,6 +284,11 @@ test('wrong_clocks_nightly', find_program('../release/previous_release.sh'), sui
   depends: binaries,
   args: [meson.project_build_root(), files('operation/wrong_clocks.py'), meson.project_build_root(), 'Upgraded'])
 
+foreach name : ['Mounts', 'Silence']
+  test('volumes_' + name.to_lower(), find_program('operation/volumes.py'), suite: 'integration', timeout: 300,
+    depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
 test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

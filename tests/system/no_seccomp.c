@@ -1,7 +1,9 @@
-/* Runs a program to which the kernel responds as one without seccomp does. */
+/* Runs a program to which the kernel responds as one without seccomp does, and with $NO_LANDLOCK as
+ * one that also lacks Landlock. */
 #include <errno.h>
 #include <seccomp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -12,6 +14,8 @@ int main(int argc, char **argv)
         !seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(seccomp), 0) &&
         !seccomp_rule_add(filter, SCMP_ACT_ERRNO(EINVAL), SCMP_SYS(prctl), 1,
                           SCMP_A0(SCMP_CMP_EQ, PR_SET_SECCOMP)) &&
+        (!getenv("NO_LANDLOCK") ||
+         !seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(landlock_create_ruleset), 0)) &&
         !seccomp_load(filter))
         execv(argv[1], argv + 1);
     perror("no_seccomp");

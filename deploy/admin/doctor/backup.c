@@ -1,14 +1,48 @@
 /* Checks the continuous backup. A node serves its clients without it, so readiness does not show its failure. */
+#include "common/config/backup_dir.h"
+#include "common/config/owners.h"
+#include "common/process/helper.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/user.h"
 #include "deploy/admin/doctor/checks.h"
 
 #include <errno.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define SECTION "point-in-time.md"
 #define UNDER_WAY "a copy of the data is not complete yet" /* archive_fill_status */
+#define RESPONSE_MS_MAX 5000
+
+/* No cache answers statvfs. Returns false after a problem. */
+static bool responds(const char *path)
+{
+    int fd = -1;
+    pid_t pid = helper_start("conure-doctor", &fd);
+    if (!pid)
+        _exit(statvfs(path, &(struct statvfs){0}) != 0);
+    if (pid < 0 || helper_finish(pid, fd, RESPONSE_MS_MAX))
+        return true;
+    finding_problem(SECTION,
+                    "no backup is written: the volume of backup_dir %s does not respond" THEN
+                    "Check its server. The backup then continues by itself.",
+                    path);
+    return false;
+}
+
+/* For a local backup_dir, other checks have covered this. Returns false after a problem. */
+static bool is_suitable(const struct doctor *doctor)
+{
+    const struct config *config = doctor->config;
+    struct error error = {""};
+    if (doctor->is_new || backup_dir_is_local(config, ".") ||
+        !(backup_dir_check(config, ".", &error) ||
+          owners_check_backup(config, user_of_node(), &error)))
+        return true;
+    finding_problem(SECTION, "%s", error.text);
+    return false;
+}
 
 /* A new node creates its folder in the directory. Returns false after a problem. */
 static bool is_usable(const struct doctor *doctor)
@@ -19,12 +53,11 @@ static bool is_usable(const struct doctor *doctor)
     user_return();
     if (!code)
         return true;
-    finding_problem(
-        SECTION,
-        "no backup is written to backup_dir %s: %s" THEN
-        "Mount its volume, or create the directory.%s" RUN_AS_ROOT "install -d -m 700 -o %s %s",
-        path, strerror(code), doctor->is_running ? " Then run conure-launch restart storaged." : "",
-        user_name(user_of_node()), finding_word(path));
+    finding_problem(SECTION,
+                    "no backup is written to backup_dir %s: %s" THEN
+                    "Mount its volume, or create the directory." RUN_AS_ROOT
+                    "install -d -m 700 -o %s %s",
+                    path, strerror(code), user_name(user_of_node()), finding_word(path));
     return false;
 }
 
@@ -49,7 +82,7 @@ void check_backup(struct doctor *doctor)
     const struct config *config = doctor->config;
     if (!config->backup_dir[0])
         finding_ok("backup_dir is not set, so this node writes no continuous backup");
-    else if (!is_usable(doctor))
+    else if (!responds(config->backup_dir) || !is_usable(doctor) || !is_suitable(doctor))
         return;
     else if (doctor->is_running)
         ask_node(config);

@@ -382,7 +382,6 @@ def run_commands(scene):
 
 def create_backup_dir(scene):
     run_commands(scene)
-    launch(scene.patient, "restart", "storaged")
     scene.await_report(lambda report: "backups is being written" in report)
 
 
@@ -449,7 +448,7 @@ STATES = {
        for key in ("cluster_key_file", "initial_token_file")},
     "owner_of_configuration": (configuration_of_root, ["--config", "the user of the node cannot read it"],
                                run_commands),
-    "backup_dir_is_missing": (without_backup_dir(True), ["no backup is written", "restart storaged"],
+    "backup_dir_is_missing": (without_backup_dir(True), ["no backup is written", "Mount its volume"],
                               create_backup_dir),
     "backup_dir_is_missing_at_first": (without_backup_dir(False), ["no backup is written"], run_commands),
     "backup_dir_of_root": (backup_dir_of_root(True), ["no backup is written", "Permission denied"], give_backup_dir),

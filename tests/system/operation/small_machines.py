@@ -6,10 +6,11 @@ usage: CONURE_BIN=BUILD small_machines.py [CLASS[.TEST]]
 import os
 import re
 import subprocess
+import tempfile
 import unittest
 
 from support.lib.http_client import request
-from support.lib.node import Node
+from support.lib.node import Node, new_secret
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 
@@ -34,6 +35,14 @@ class Seccomp(Case):
         for daemon in "storaged", "raftd", "httpd":
             warning = f"{daemon}.*sandbox_incomplete missing=seccomp"
             node.wait_until(warning, lambda: re.search(warning, node.output()))
+
+    def test_without_landlock_the_place_of_the_key_is_not_blamed(self):
+        key = new_secret(BUILD, "key", self.enterContext(tempfile.TemporaryDirectory()) + "/cluster.key")
+        node = self.enterContext(Node(BUILD, prefix=[f"{BUILD}/tests/system/integration_no_seccomp"],
+                                      environment={"NO_LANDLOCK": "1"}, cluster_key_file=key))
+        node.stop()
+        self.assertRegex(node.output(), "httpd.*sandbox_incomplete missing=landlock")
+        self.assertNotIn("missing=cluster_key_file", node.output())
 
 
 class Addresses(Case):

@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/move/crew.h"
 
 #include "common/clock.h"
+#include "common/process/helper.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/program.h"
 #include "deploy/admin/migration/move/hooks.h"
@@ -14,12 +15,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #define READ_BYTES (64u << 10)
 #define SHOWN_BYTES 60u
-#define CHILD_FD 3
 
 /* ---- losses ---- */
 
@@ -59,15 +58,6 @@ static void lose_to_noise(struct crew_standby *standby)
 
 /* ---- starting ---- */
 
-/* closefrom needs glibc 2.34, and close_range Linux 5.9. */
-static void close_from(int first)
-{
-    if (syscall(__NR_close_range, first, ~0u, 0) == 0)
-        return;
-    for (long fd = first, end = sysconf(_SC_OPEN_MAX); fd < end; fd++)
-        (void)close((int)fd);
-}
-
 /* The child must not keep the connections to etcd open. */
 static pid_t fork_standby(const struct config *config, int *ret_fd)
 {
@@ -79,10 +69,10 @@ static pid_t fork_standby(const struct config *config, int *ret_fd)
         (void)setsid();
         (void)signal(SIGINT, SIG_DFL);
         (void)signal(SIGTERM, SIG_DFL);
-        if (dup2(fds[1], CHILD_FD) < 0 || fcntl(CHILD_FD, F_SETFD, FD_CLOEXEC) < 0)
+        if (dup2(fds[1], HELPER_FD) < 0 || fcntl(HELPER_FD, F_SETFD, FD_CLOEXEC) < 0)
             _exit(EXIT_CODE_FAILURE);
-        close_from(CHILD_FD + 1);
-        _exit(standby_serve(config, CHILD_FD, CHILD_FD));
+        helper_close_others();
+        _exit(standby_serve(config, HELPER_FD, HELPER_FD));
     }
     pid = pid < 0 ? -errno : pid;
     (void)close(fds[1]);
