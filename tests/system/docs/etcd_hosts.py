@@ -3,7 +3,6 @@ import shutil
 import sys
 import tempfile
 
-from system.docs.hosts import ADDRESSES
 from support.lib.pki import Pki
 from support.lib.timing import wait_for
 
@@ -39,12 +38,14 @@ def set_up(members):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
         sys.exit(77)
     cluster = ",".join(f"{host.name}=https://{host.address}:2380" for host in members)
-    pki = Pki(tempfile.mkdtemp(dir=members[0].disk), ADDRESSES.values())
+    pki = Pki(tempfile.mkdtemp(dir=members[0].disk), [host.address for host in members])
     for host in members:
         files = host.disk / "root/etcd-files"
         files.mkdir()
         for name, path in ("ca.pem", pki.ca), ("server.pem", pki.server_cert), ("server.key", pki.server_key):
             shutil.copy(path, files / name)
+        if host is members[0]:
+            shutil.copy(f"{pki.folder}/etcd-ca.key", files / "ca.key")
         (files / "settings").write_text(SETTINGS.format(name=host.name, address=host.address, cluster=cluster) +
                                         TLS.format("") + TLS.format("PEER_"))
         code, output = host.run(INSTALL)

@@ -123,8 +123,21 @@ def split(document):
     return parts
 
 
-def check(build, document, rewrite, folder, site=None):
-    parts = split(document)
+def without_init(document, sections):
+    """The parts of these sections, for a cluster that init has not created."""
+    parts, seen, section = [], set(), None
+    for part in split(document):
+        if not part.command:
+            section = [section, *re.findall(r"^#+ (.*)", "".join(part.lines), re.MULTILINE)][-1]
+        if section in sections and not (part.command or "").startswith(("conure-launch init ", "set up", "keep only")):
+            parts.append(part)
+            seen.add(section)
+    assert seen == set(sections), f"{document} lacks {set(sections) - seen}"
+    return parts
+
+
+def check(build, document, rewrite, folder, site=None, sections=None):
+    parts = without_init(document, sections) if sections else split(document)
     if any(part.prompt == "$" for part in parts):
         start_node(build, folder)
     failed, count, text, compare = 0, 0, [], matches
@@ -138,6 +151,9 @@ def check(build, document, rewrite, folder, site=None):
             elif command and command.startswith("follow "):
                 page = os.path.join(os.path.dirname(document), command.split()[1])
                 failed += check(build, page, rewrite, folder, site)
+            elif chosen := re.fullmatch(r"without init, follow (\S+): (.*)", command or ""):
+                page = os.path.join(os.path.dirname(document), chosen[1])
+                failed += check(build, page, False, folder, site, chosen[2].split("; "))
             elif command:
                 site.cause(command)
             continue

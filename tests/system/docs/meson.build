@@ -41,6 +41,8 @@ test('docs_incidents_console', find_program('incidents.py'), suite: ['nightly', 
   args: incidents_args)
 test('docs_move', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,
   args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/move.md'])
+test('docs_move_nodes', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/move-nodes.md'])
 test('docs_upgrade', find_program('examples.py'), suite: 'nightly', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/upgrade.md'])
 test('docs_from_archive', find_program('from_archive.sh'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
