@@ -47,7 +47,8 @@ static void make_header(const struct config *config, char into[HEADER_BYTES])
                    proof[0] ? CLIENT_HEADER_PROVES : "conure-launch", proof);
 }
 
-/* Without a cluster key, a cluster with tokens shows only whether it serves. */
+/* Without a cluster key, a cluster with tokens shows only whether it serves. Without `silence`, a seed
+ * that may be running unseen is reported at once. */
 static struct seed_answer ask(const struct config *config, const char *seed, const char *header,
                               struct error *silence)
 {
@@ -56,16 +57,22 @@ static struct seed_answer ask(const struct config *config, const char *seed, con
     struct seed_answer answer =
         answer_read(response.status == 200 ? response.json : NULL, config, 0);
     fetched_free(&response);
-    if (response.status != 200)
+    if (response.status == 401) {
+        call.path = "/readyz";
+        struct fetched probe = fetch(config, call);
+        fetched_free(&probe);
+        if (probe.status == 200)
+            return (struct seed_answer){
+                .state = SEED_IN_CLUSTER, .has_leader = true, .cluster_id = "?"};
+    }
+    if (response.status != 200 && silence)
         (void)error_set(silence, 0, " (%s: %.255s)", seed, response.reason);
-    if (response.status != 401)
-        return answer;
-    call.path = "/readyz";
-    response = fetch(config, call);
-    fetched_free(&response);
-    if (response.status != 200)
-        return answer;
-    return (struct seed_answer){.state = SEED_IN_CLUSTER, .has_leader = true, .cluster_id = "?"};
+    else if (answer.state == SEED_SILENT && !silence && !response.is_closed)
+        print_escaped(stderr,
+                      "conure-launch: cannot check the seed %s (%s): make sure that it does not "
+                      "serve the old cluster\n",
+                      seed, response.reason);
+    return answer;
 }
 
 /* Asks the seeds from `first` on. `silence` gets the reason of one that has not answered. */
@@ -74,7 +81,6 @@ static void ask_seeds(const struct config *config, uint32_t first, struct seed_a
 {
     char header[HEADER_BYTES];
     make_header(config, header);
-    silence->text[0] = '\0';
     for (uint32_t i = first; i < config->seeds_count; i++)
         answers[i] = ask(config, config->seeds[i], header, silence);
 }
@@ -86,6 +92,7 @@ static int await_seeds(const struct config *config, struct error *reason)
     struct formation as_restored, as_empty;
     memcpy(answers[0].node_id, config->node_id, sizeof(config->node_id));
     for (unsigned round = 0;; round++) {
+        reason->text[0] = '\0';
         ask_seeds(config, 1, answers, reason);
         formation_decide(&own, answers, &as_restored);
         formation_decide(&(struct formation_own){.config = config, .cluster_id = ""}, answers,
@@ -142,7 +149,7 @@ int founder_check_rivals(const struct formation_own *own, struct error *error)
 {
     struct seed_answer answers[LIMIT_SEEDS_MAX];
     struct formation formation;
-    ask_seeds(own->config, 0, answers, error);
+    ask_seeds(own->config, 0, answers, NULL);
     formation_decide(own, answers, &formation);
     if (formation.step != FORMATION_YIELD)
         return 0;

@@ -71,6 +71,6 @@ admin_lib = static_library('admin',
   'node/offline.c',
   'node/place.c',
   'node/staging.c',
-  dependencies: [launch_dep, formation_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl], implicit_include_directories: false)
+  dependencies: [launch_dep, raftd_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl], implicit_include_directories: false)
 admin_dep = declare_dependency(link_with: admin_lib,
-  dependencies: [launch_dep, formation_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl])
+  dependencies: [launch_dep, raftd_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl])

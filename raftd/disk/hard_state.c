@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 
 #define HARD_STATE_PATH "raft/hard_state"
@@ -139,11 +140,12 @@ static int check_numbers(const struct hard_state *state, struct error *error)
     return 0;
 }
 
-int hard_state_load(struct hard_state *ret_state, const char *node_id, struct error *error)
+static int load(const char *path, struct hard_state *ret_state, const char *node_id,
+                struct error *error)
 {
     struct buffer body = {0};
     struct hard_state state = {0};
-    int code = state_file_load("hard_state.load", HARD_STATE_PATH, HARD_STATE_MAGIC, &body, error);
+    int code = state_file_load("hard_state.load", path, HARD_STATE_MAGIC, &body, error);
     if (!code) {
         struct wire_reader reader = wire_reader_of(body.bytes, body.length);
         if (hard_state_decode(&reader, &state))
@@ -159,6 +161,18 @@ int hard_state_load(struct hard_state *ret_state, const char *node_id, struct er
     if (!code)
         *ret_state = state;
     return code;
+}
+
+int hard_state_load(struct hard_state *ret_state, const char *node_id, struct error *error)
+{
+    return load(HARD_STATE_PATH, ret_state, node_id, error);
+}
+
+int hard_state_peek(struct hard_state *ret_state, const char *data_dir)
+{
+    char path[LIMIT_PATH_BYTES_MAX + sizeof(HARD_STATE_PATH)];
+    snprintf(path, sizeof(path), "%s/" HARD_STATE_PATH, data_dir);
+    return load(path, ret_state, NULL, NULL);
 }
 
 int hard_state_verify(struct error *error)

@@ -51,5 +51,7 @@ int hard_state_save(const struct hard_state *state);
 /* Returns 0; -ENOENT if there is no file; -EPROTO if it belongs to another node; or another
  * negative errno. All except -ENOENT come with an error text. */
 int hard_state_load(struct hard_state *ret_state, const char *node_id, struct error *error);
+/* The same for any node in another data directory. -EPROTO: the file has another format. */
+int hard_state_peek(struct hard_state *ret_state, const char *data_dir);
 /* As state_file_verify. May run in any thread, also during a save. */
 int hard_state_verify(struct error *error);

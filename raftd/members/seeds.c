@@ -26,6 +26,7 @@ struct fetch {
     struct buffer body;
     char error[CURL_ERROR_SIZE];
     uint64_t lookup_ms, slow_until_ms; /* see status_ms_max */
+    bool has_socket, has_lookup_timed_out;
     bool is_running;
 };
 
@@ -129,12 +130,21 @@ static size_t on_body(char *bytes, size_t one, size_t length, void *context)
     return length;
 }
 
+static int on_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    struct fetch *fetch = context;
+    (void)fd, (void)purpose;
+    fetch->has_socket = true;
+    return CURL_SOCKOPT_OK;
+}
+
 static void fetch_start(struct seeds *seeds, struct fetch *fetch, uint32_t seed, const char *path,
                         uint64_t ms_max)
 {
     char url[LIMIT_URL_BYTES_MAX + 8];
     snprintf(url, sizeof(url), "%s%s", seeds->config.seeds[seed], path);
     fetch->body.length = 0;
+    fetch->has_socket = false;
     fetch->is_running = !curl_easy_setopt(fetch->easy, CURLOPT_URL, url) &&
                         !curl_easy_setopt(fetch->easy, CURLOPT_TIMEOUT_MS, (long)ms_max) &&
                         !curl_easy_setopt(fetch->easy, CURLOPT_HTTPHEADER, seeds->headers) &&
@@ -172,6 +182,8 @@ static bool fetch_prepare(const struct seeds *seeds, struct fetch *fetch)
            curl_allow_only_http(fetch->easy) && follow_name(fetch->easy) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_USERAGENT, "conure-raftd/" CONURE_VERSION) &&
            set_tls(fetch->easy, &seeds->config) &&
+           !curl_easy_setopt(fetch->easy, CURLOPT_SOCKOPTFUNCTION, on_socket) &&
+           !curl_easy_setopt(fetch->easy, CURLOPT_SOCKOPTDATA, fetch) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_WRITEFUNCTION, on_body) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_WRITEDATA, fetch);
 }
@@ -200,7 +212,7 @@ static uint64_t status_ms_max(const struct seeds *seeds, struct fetch *fetch)
 {
     uint64_t now_ms = loop_now_ms(seeds->options.loop);
     uint64_t answer_ms = SEEDS_ANSWER_MS_MAX(seeds->config.election_timeout_ms);
-    bool has_timed_out = strstr(fetch->error, "Resolving timed out");
+    bool has_timed_out = fetch->has_lookup_timed_out;
     curl_off_t lookup_us = 0;
     (void)curl_easy_getinfo(fetch->easy, CURLINFO_NAMELOOKUP_TIME_T, &lookup_us);
     if (has_timed_out)
@@ -502,8 +514,10 @@ static bool is_member_without_key(const struct seeds *seeds)
 
 static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
 {
-    const struct fetch *fetch = &seeds->status[seed];
-    long http_status = fetch_status(fetch, code);
+    struct fetch *fetch = &seeds->status[seed];
+    long http_status = fetch_status(fetch, code), sent = 0; /* perhaps on an earlier socket */
+    (void)curl_easy_getinfo(fetch->easy, CURLINFO_REQUEST_SIZE, &sent);
+    fetch->has_lookup_timed_out = code == CURLE_OPERATION_TIMEDOUT && !fetch->has_socket && !sent;
     cJSON *answer = cJSON_ParseWithLength((const char *)fetch->body.bytes, fetch->body.length);
     seeds->answers[seed] =
         answer_read(http_status == 200 ? answer : NULL, &seeds->config, seeds->options.instance);

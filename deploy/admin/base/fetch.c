@@ -1,6 +1,5 @@
 #include "deploy/admin/base/fetch.h"
 
-#include "common/clock.h"
 #include "common/curl_ca.h"
 #include "common/datadir.h"
 #include "deploy/admin/base/user.h"
@@ -9,6 +8,8 @@
 
 #include <assert.h>
 #include <curl/curl.h>
+#include <errno.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -40,22 +41,34 @@ static size_t on_header(char *bytes, size_t one, size_t length, void *context)
     return length;
 }
 
-struct deadline {
-    CURL *easy;
-    uint64_t began_ms;
-    long wait_ms;
-};
-
-/* libcurl calls it at least once a second. */
-static int is_overdue(void *context, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
-                      curl_off_t sent)
+/* The timeouts of libcurl include the name lookup, so it gets the addresses through CURLOPT_RESOLVE.
+ * Returns NULL if there are none; libcurl then reports the reason. */
+static struct curl_slist *resolve(const char *url)
 {
-    const struct deadline *deadline = context;
-    curl_off_t lookup_us = 0;
-    (void)to_receive, (void)received, (void)to_send, (void)sent;
-    (void)curl_easy_getinfo(deadline->easy, CURLINFO_NAMELOOKUP_TIME_T, &lookup_us);
-    return lookup_us && clock_monotonic_ms() >=
-                            deadline->began_ms + (uint64_t)(lookup_us / 1000 + deadline->wait_ms);
+    CURLU *parts = curl_url();
+    char *host = NULL, *port = NULL, text[NI_MAXHOST];
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
+    struct buffer line = {0};
+    if (parts && !curl_url_set(parts, CURLUPART_URL, url, CURLU_GUESS_SCHEME) &&
+        !curl_url_get(parts, CURLUPART_HOST, &host, 0) &&
+        !curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) && host[0] != '[' &&
+        !getaddrinfo(host, NULL, &hints, &found)) {
+        buffer_printf(&line, "%s:%s:", host, port);
+        for (const struct addrinfo *at = found; at; at = at->ai_next)
+            if (!getnameinfo(at->ai_addr, at->ai_addrlen, text, sizeof(text), NULL, 0,
+                             NI_NUMERICHOST))
+                buffer_printf(&line, at->ai_family == AF_INET6 ? "[%.*s]," : "%.*s,",
+                              (int)strcspn(text, "%"), text);
+        line.bytes[line.length - 1] = '\0';
+        freeaddrinfo(found);
+    }
+    struct curl_slist *list =
+        line.length ? curl_slist_append(NULL, (const char *)line.bytes) : NULL;
+    buffer_free(&line);
+    curl_free(host);
+    curl_free(port);
+    curl_url_cleanup(parts);
+    return list;
 }
 
 /* A node that needs certificates of its clients often has one of the same authority itself. */
@@ -74,6 +87,9 @@ static void set_tls(CURL *easy, const struct config *config, const struct fetch_
 
 static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
 {
+    long os_code = 0;
+    (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os_code);
+    ret->is_closed = code == CURLE_COULDNT_CONNECT && os_code == ECONNREFUSED;
     if (!code)
         (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);
     (void)curl_easy_getinfo(easy, CURLINFO_TOTAL_TIME, &ret->took_s);
@@ -96,11 +112,10 @@ static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
 struct fetched fetch(const struct config *config, struct fetch_call call)
 {
     char complete[LIMIT_URL_BYTES_MAX + 128];
-    struct curl_slist *headers = NULL;
+    struct curl_slist *headers = NULL, *addresses = call.url ? resolve(call.url) : NULL;
     CURL *easy = curl_easy_init();
     struct fetched answer = {.status = 0};
-    struct deadline deadline = {easy, clock_monotonic_ms(),
-                                call.wait_ms ? call.wait_ms : ANSWER_MS_MAX};
+    long wait_ms = call.wait_ms ? call.wait_ms : ANSWER_MS_MAX;
     assert(call.path[0] == '/');
     snprintf(complete, sizeof(complete), "%s%s", call.url ? call.url : "http://localhost",
              call.path);
@@ -114,10 +129,8 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
         (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call.body);
     (void)curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call.url ? 0 : deadline.wait_ms);
-    (void)curl_easy_setopt(easy, CURLOPT_NOPROGRESS, call.url ? 0L : 1L);
-    (void)curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, is_overdue);
-    (void)curl_easy_setopt(easy, CURLOPT_XFERINFODATA, &deadline);
+    (void)curl_easy_setopt(easy, CURLOPT_RESOLVE, addresses);
+    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, wait_ms);
     (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, answer.reason);
     (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call.into ? 1L : 0L);
     (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call.into ? NULL : on_body);
@@ -132,10 +145,11 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
     user_return();
     if (!call.url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
         strcpy(answer.reason, "nothing listens on " DATADIR_ADMIN_PATH);
-    if (code == CURLE_ABORTED_BY_CALLBACK)
-        snprintf(answer.reason, sizeof(answer.reason), "timed out after %ld ms", deadline.wait_ms);
+    if (addresses && code == CURLE_OPERATION_TIMEDOUT)
+        snprintf(answer.reason, sizeof(answer.reason), "timed out after %ld ms", wait_ms);
     take_answer(easy, code, &answer);
     curl_slist_free_all(headers);
+    curl_slist_free_all(addresses);
     curl_easy_cleanup(easy);
     return answer;
 }

@@ -15,6 +15,7 @@ struct fetched {
     cJSON *json;                   /* the body, whatever the status is; NULL: it is not JSON */
     time_t date;                   /* the clock of the other machine; 0: unknown */
     double took_s;                 /* until the answer */
+    bool is_closed;                /* the machine responds, but nothing listens on the port */
 };
 
 struct fetch_call {

@@ -3,9 +3,9 @@
 #include "common/config/places.h"
 #include "common/datadir.h"
 #include "common/file.h"
-#include "common/wire.h"
 #include "deploy/admin/node/invocation.h"
 #include "deploy/admin/node/staging.h"
+#include "raftd/disk/hard_state.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,8 +17,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define NODE_ID_AT 40 /* in raft/hard_state (raftd/disk/hard_state.h) */
 
 static bool contains(const char *directory, const char *path)
 {
@@ -52,18 +50,14 @@ int elsewhere_check_mount(const struct config *config, struct error *error)
     return code;
 }
 
+/* A damaged file may be that of this node. */
 static bool is_of_node(const char *directory, const char *node_id, bool if_unreadable)
 {
-    char path[PATH_MAX + 32];
-    uint8_t text[4 + LIMIT_NODE_ID_BYTES_MAX];
-    size_t length = strlen(node_id);
-    (void)snprintf(path, sizeof(path), "%s/" DATADIR_RAFT_PATH "/hard_state", directory);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return errno == EACCES && if_unreadable;
-    bool is_read = pread(fd, text, 4 + length, NODE_ID_AT) == (ssize_t)(4 + length);
-    (void)close(fd);
-    return is_read && wire_load_u32(text) == length && !memcmp(text + 4, node_id, length);
+    struct hard_state state;
+    int code = hard_state_peek(&state, directory);
+    if (code)
+        return code == -EACCES ? if_unreadable : code != -ENOENT && file_is_damaged(code);
+    return !strcmp(state.identity.node_id, node_id);
 }
 
 /* ./data and node1 are the defaults, so outside of the service's directory an equal id proves little. */

@@ -189,6 +189,20 @@ SCHEMA(member_update_request, FIELD(member_update_request, 1, ID),
 
 SCHEMA(members_response, HEADER(members_response), LIST(members_response, 2, members, member));
 
+static const struct schema etcd_peer_schema = {
+    sizeof(struct etcd_member),
+    (const struct field[]){{"id", 1, FIELD_UINT64, .offset = offsetof(struct etcd_member, ID),
+                            .size = sizeof(uint64_t)},
+                           TEXT(member, 2, name),
+                           LIST_OF_TEXTS(member, 3, peerURLs),
+                           LIST_OF_TEXTS(member, 4, clientURLs),
+                           FIELD(member, 5, isLearner),
+                           {.number = 0}}};
+
+const struct schema etcd_peers_schema = {
+    sizeof(struct etcd_members_response),
+    (const struct field[]){LIST(members_response, 2, members, peer), {.number = 0}}};
+
 /* ---- Maintenance ---- */
 
 #define ALARM_ACTIONS NAMES("GET", "ACTIVATE", "DEACTIVATE")

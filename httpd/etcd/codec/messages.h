@@ -303,6 +303,8 @@ struct etcd_members_response {
     size_t members_count;
 };
 extern const struct schema etcd_members_response_schema;
+/* The same struct, for the members as /members on a peer port of etcd names their fields. */
+extern const struct schema etcd_peers_schema;
 
 /* ---- Maintenance ---- */
 

@@ -84,7 +84,8 @@ ALLOWED = {
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/init", MIGRATION, f"{MIGRATION}/from_etcd",
                      f"{MIGRATION}/move", "common/bus", "httpd/http", "raftd/formation", *ADMIN],
     "deploy/admin/base": ["deploy/launch", *COMMON, CONTRACTS],
-    "deploy/admin/node": ["deploy/admin/base", "deploy/launch", "httpd/http", *COMMON, CONTRACTS],  # httpd's TLS files
+    "deploy/admin/node": ["deploy/admin/base", "deploy/launch", *COMMON, CONTRACTS,
+                          "httpd/http", "raftd/disk"],  # the readers of TLS files and of hard_state
     "deploy/admin/doctor": ADMIN,
     "deploy/admin/init": ["common", "common/config", CONTRACTS],
     MIGRATION: ADMIN,

@@ -87,6 +87,18 @@ class Case(unittest.TestCase):
 
 
 class Restore(Case):
+    def test_silent_seeds_are_named(self) -> None:
+        own, stopped, frozen, dead = self.nodes(4)
+        for node in frozen, dead:
+            host, port = node.http.rsplit(":", 1)
+            self.enterContext(socket.create_server((host, int(port)), backlog=0 if node is dead else 8))
+        self.enterContext(socket.create_connection((host, int(port))))  # with a full backlog, SYNs are dropped
+        code, output = launch(own, "restore", self.backup)
+        self.assertEqual(code, 0, output)
+        for node in own, stopped, frozen, dead:
+            self.assertEqual(f"cannot check the seed {node.url} " in output, node in (frozen, dead), output)
+        self.refuses(launch(own, "ready", f"https://{frozen.http}"), "timed out after 3000 ms")
+
     def test_beside_the_running_cluster(self) -> None:
         a, b, c = self.form(3, has_key=True)
         self.succeeds(launch(c, "restore", self.backup, f"--data-dir={self.cluster.folder}/side"))
@@ -361,6 +373,15 @@ class Places(Case):
         wipe(first, second)
         shutil.rmtree(f"{first.data}.old2")
         self.heal(first, second)  # without bootstrap_quorum: all, only the first seed decides
+
+    def test_data_that_was_moved_aside_counts_even_if_it_is_damaged(self) -> None:
+        first, _ = self.form(2)
+        stop_all(self.cluster.nodes)
+        (first.data.rename(f"{first.data}.old") / "raft/hard_state").write_bytes(bytes(100))
+        wipe(*self.cluster.nodes)
+        for node in self.cluster.nodes:
+            node.spawn()
+        first.wait_until("the doubt", lambda: "former data of this node" in first.status()["unavailable_reason"])
 
     def test_volume_is_not_mounted(self) -> None:
         node, = self.nodes(1)

@@ -156,6 +156,11 @@ class Invitation(Names):
         self.assertEqual(leader.voters(), 2)
         self.assertNotIn("event=invitation_expired", added.output())
 
+    def test_slow_lookup_is_no_timeout_of_a_command(self) -> None:
+        self.set_servers_down(1)
+        node = self.cluster(1, http_hosts="node.test").nodes[0].start()
+        subprocess.run([f"{node.build}/conure-launch", "ready", f"http://node.test:{port_of(node.http)}"], check=True)
+
 
 class Replacement(Names):
     def replace(self, servers_down: int) -> None:

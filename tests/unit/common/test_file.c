@@ -171,6 +171,20 @@ START_TEST(test_datadir_second_lock_names_the_owner)
 }
 END_TEST
 
+/* On NFS, flock takes such a lock. */
+START_TEST(test_datadir_with_one_kind_of_lock_needs_a_local_disk)
+{
+    struct error error = {""};
+    enter_folder();
+    ck_assert_int_eq(datadir_enter("data", &error), 0);
+    int fd, other = open("run/launch.lock", O_RDWR | O_CREAT, 0600);
+    ck_assert_int_eq(fcntl(other, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}), 0);
+    ck_assert_int_lt(datadir_lock("launch", 0, &fd, &error), 0);
+    ck_assert_ptr_nonnull(strstr(error.text, "needs a local disk, not NFS"));
+    leave_folder();
+}
+END_TEST
+
 START_TEST(test_datadir_lock_by_path_creates_no_files_and_names_the_owner)
 {
     struct error error = {""};
@@ -291,5 +305,6 @@ UNIT_MAIN("file", test_file_is_not_damaged_if_only_the_access_fails,
           test_file_replace_is_complete_and_leaves_no_temporary_file,
           test_datadir_second_lock_names_the_owner,
           test_datadir_lock_by_path_creates_no_files_and_names_the_owner,
+          test_datadir_with_one_kind_of_lock_needs_a_local_disk,
           test_datadir_follows_no_link_of_others,
           test_datadir_below_a_file_is_refused_with_the_path FAULT_TESTS)

@@ -456,23 +456,21 @@ int etcd_read_metric(struct etcd_client *client, const char *name, uint64_t *ret
     return code;
 }
 
-/* The page has the list of MemberList's JSON, except that the ids are called "id". */
+/* The page is an array, and the decoder takes only objects. */
 int etcd_read_peers(struct etcd_client *client, struct etcd_members_response *ret_response,
                     struct error *error)
 {
+    static const struct etcd_response_header empty;
     struct etcd_stream *page = &client->calls;
     struct buffer *text = &page->received;
     text->length = 0;
-    buffer_printf(text, "{\"header\":{},\"members\":");
+    buffer_printf(text, "{\"members\":");
     int code = read_page(client, "/members", page, error);
     buffer_printf(text, "}");
-    for (uint8_t *at = text->bytes;
-         (at = memmem(at, (size_t)(text->bytes + text->length - at), "\"id\":", 5));)
-        at[1] = 'I', at[2] = 'D';
-    if (!code && (message_decode(&etcd_members_response_schema, ENCODING_JSON, text->bytes,
-                                 text->length, &page->arena, ret_response, NULL) ||
-                  !ret_response->header))
+    if (!code && message_decode(&etcd_peers_schema, ENCODING_JSON, text->bytes, text->length,
+                                &page->arena, ret_response, NULL))
         code = error_set(error, -EPROTO, "%s/members is not etcd's list of members", client->url);
+    ret_response->header = &empty;
     return code;
 }
 
