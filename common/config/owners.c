@@ -68,11 +68,15 @@ static int search(const struct config *config, const char *path, const char *nam
     return code;
 }
 
+int owners_check_data(const struct config *config, const char *data_dir, uid_t user,
+                      struct error *error)
+{
+    return user == 0 ? 0 : search(config, data_dir, config->data_dir, is_own_data, user, error);
+}
+
 int owners_check(const struct config *config, const char *data_dir, uid_t user, struct error *error)
 {
-    if (user == 0)
-        return 0;
-    int code = search(config, data_dir, config->data_dir, is_own_data, user, error);
+    int code = owners_check_data(config, data_dir, user, error);
     return code || !backup_dir_is_local(config, data_dir)
                ? code
                : owners_check_backup(config, user, error);

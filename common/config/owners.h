@@ -10,5 +10,7 @@
  * the node. Returns 0, or -EACCES with a line that names the first such file and the remedy. */
 int owners_check(const struct config *config, const char *data_dir, uid_t user,
                  struct error *error);
+int owners_check_data(const struct config *config, const char *data_dir, uid_t user,
+                      struct error *error);
 /* The same for backup_dir and the node's own folders in there. Waits for their volume. */
 int owners_check_backup(const struct config *config, uid_t user, struct error *error);

@@ -1,5 +1,6 @@
 #include "deploy/admin/base/user.h"
 
+#include "common/config/places.h"
 #include "common/datadir.h"
 
 #include <errno.h>
@@ -15,10 +16,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* As in deploy/conuredb.service.in. systemd gives the directory to the user. */
-#define INSTALLED_USER "conuredb"
-#define INSTALLED_DATA_DIR "/var/lib/conuredb"
-
 #define GROUPS_MAX 64
 
 struct identity {
@@ -28,6 +25,7 @@ struct identity {
 };
 
 static struct identity node, own;
+static bool owns_directory; /* the user of the node, unless that is root */
 
 /* systemd and Kubernetes add groups that /etc/group does not know. */
 static void read_groups(pid_t pid)
@@ -51,6 +49,13 @@ static void read_groups(pid_t pid)
     (void)fclose(file);
 }
 
+bool user_is_of_service(const struct config *config)
+{
+    return config->naming == NAMED_INSTALLED ||
+           (config->naming == NAMED_BY_FILE && config->file[0] &&
+            places_is_of_service(config->file));
+}
+
 void user_find(const struct config *config, bool has_directory, bool is_new)
 {
     struct stat status = {.st_uid = geteuid(), .st_gid = getegid()};
@@ -60,9 +65,9 @@ void user_find(const struct config *config, bool has_directory, bool is_new)
         (void)stat(".", &status);
     if (!is_new && status.st_uid == 0) /* as the top of a volume; the node creates run/ */
         (void)stat(DATADIR_RUN_PATH, &status);
+    owns_directory = has_directory && status.st_uid != 0;
     bool is_unknown = is_new && status.st_uid == 0;
-    bool is_installed =
-        config->naming == NAMED_INSTALLED || !strcmp(config->data_dir, INSTALLED_DATA_DIR);
+    bool is_installed = user_is_of_service(config) || !strcmp(config->data_dir, INSTALLED_DATA_DIR);
     const struct passwd *entry = is_unknown && is_installed
                                      ? getpwnam(INSTALLED_USER)
                                      : getpwuid(is_unknown ? own.user : status.st_uid);
@@ -105,6 +110,12 @@ static void become(const struct identity *identity)
 void user_become_node(void)
 {
     become(&node);
+}
+
+void user_become_writer(void)
+{
+    if (owns_directory)
+        become(&node);
 }
 
 void user_return(void)

@@ -5,6 +5,12 @@
 
 #include <sys/types.h>
 
+/* As in deploy/conuredb.service.in. systemd gives the directory to the user. */
+#define INSTALLED_USER "conuredb"
+#define INSTALLED_DATA_DIR "/var/lib/conuredb"
+
+/* Whether this is the configuration of the installed service. */
+bool user_is_of_service(const struct config *config);
 /* Must be called first, in the data directory if that exists. `is_new`: no node was started in it. */
 void user_find(const struct config *config, bool has_directory, bool is_new);
 uid_t user_of_node(void);
@@ -15,6 +21,8 @@ const char *user_name(uid_t user);
  * user_find, they do nothing. */
 void user_become_node(void);
 void user_return(void);
+/* As user_become_node, but only if that user owns the data directory, and so must own what is written there. */
+void user_become_writer(void);
 
 /* If root runs the command, and another user owns the directory, the process and its children become that
  * user permanently. So the node can use what they create, and a link in there cannot make root write to

@@ -12,14 +12,12 @@
 /* Returns the number of problems. */
 static unsigned print_findings(const struct crew_standby *standby, size_t offset)
 {
-    unsigned problems = 0;
-    const char *text = (const char *)standby->reply.bytes + offset;
-    for (const char *end = text + standby->reply.length - offset; text < end;) {
-        const char *next = memchr(text, '\n', (size_t)(end - text));
-        next = next ? next + 1 : end;
-        problems += next - text > 3 && !memcmp(text, "[-]", 3);
-        print_escaped(stdout, "%.*s", (int)(next - text), text);
-        text = next;
+    uint32_t problems = 1; /* a reply without the number admits nobody */
+    size_t at = offset + sizeof(problems);
+    if (standby->reply.length >= at) {
+        memcpy(&problems, standby->reply.bytes + offset, sizeof(problems));
+        print_escaped(stdout, "%.*s", (int)(standby->reply.length - at),
+                      (const char *)standby->reply.bytes + at);
     }
     return problems;
 }

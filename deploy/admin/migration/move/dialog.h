@@ -16,7 +16,8 @@
 
 enum dialog_kind {
     /* The data is the plan, and then these texts, each with a NUL: --stop, --start, etcd's peer URLs,
-     * an empty text, and its client URLs. The reply is a card, and the findings of the local checks. */
+     * an empty text, and its client URLs. The reply is a card, and the findings of the local checks:
+     * the number of problems as a uint32_t, and the text. */
     DIALOG_CHECK,
     DIALOG_MEET,   /* the plan with its founders; the reply is the findings about reaching them */
     DIALOG_LOCK,   /* the same plan; locks the data directory, and stores the plan in it */

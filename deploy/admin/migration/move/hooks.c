@@ -3,6 +3,7 @@
 #include "common/datadir.h"
 #include "deploy/admin/base/print.h"
 #include "deploy/admin/base/program.h"
+#include "deploy/admin/base/user.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -81,7 +82,9 @@ void hook_begin(struct hook *hook)
     char path[LOG_PATH_BYTES];
     bool is_for_each = strstr(hook->command, HOST) || strstr(hook->command, NAME);
     find_log(hook->flag, path);
+    user_become_writer();
     hook->log_fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+    user_return();
     if (hook->log_fd < 0)
         hook->log_fd = STDERR_FILENO;
     hook->count = is_for_each ? hook->members_count : 1;

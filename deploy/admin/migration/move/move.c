@@ -11,6 +11,7 @@
 #include "common/file.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/print.h"
+#include "deploy/admin/base/user.h"
 #include "deploy/admin/migration/move/admission.h"
 #include "deploy/admin/migration/move/checks.h"
 #include "deploy/admin/migration/move/members.h"
@@ -378,8 +379,11 @@ static int lock(struct move *move)
                          "no standby uses %s on this machine: run this command on a member, with "
                          "the configuration of its node",
                          move->config->data_dir);
-    code = datadir_enter(move->config->data_dir, &move->error);
+    code = datadir_visit(move->config->data_dir, &move->error);
+    user_find(move->config, !code, false);
+    user_become_writer();
     code = code ? code : datadir_lock("move", LAUNCH_LOCK_WAIT_MS, &lock_fd, &move->error);
+    user_return();
     return code ? code : retreat_describe(move);
 }
 

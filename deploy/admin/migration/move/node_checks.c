@@ -1,5 +1,6 @@
 #include "deploy/admin/migration/move/node_checks.h"
 
+#include "common/config/owners.h"
 #include "common/crc32c.h"
 #include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/user.h"
@@ -11,12 +12,15 @@
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define MIB (1u << 20)
+#define RESTRICTED_PLACES "/@(home|root|run/user|usr|boot|etc|tmp|var/tmp)/*" /* by the unit */
 #define PROBLEM(...) finding_problem("move.md", __VA_ARGS__)
 
 struct node {
@@ -61,12 +65,63 @@ static void report_data(const struct node *node)
                 data_dir);
 }
 
+static uid_t owner_of(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) ? 0 : status.st_uid;
+}
+
+/* Returns the user who will probably run the node, if that is not `writer`; otherwise 0. The service may
+ * have been given another user, who then has the node's files. */
+static uid_t find_other_user(const struct config *config, uid_t writer)
+{
+    const struct passwd *service = user_is_of_service(config) ? getpwnam(INSTALLED_USER) : NULL;
+    uid_t holder = owner_of(config->cluster_key_file[0] ? config->cluster_key_file : config->file);
+    uid_t user = service ? service->pw_uid : holder;
+    bool fits = user == writer || (holder && holder == writer);
+    return fits || !strcmp(config->data_dir, INSTALLED_DATA_DIR) ? 0 : user;
+}
+
+/* Root writes the copy as the owner of data_dir, which proves that this user can reach and write it, and
+ * run the programs. */
+static void check_owner(const struct config *config, bool exists)
+{
+    const char *path = config->data_dir;
+    uid_t writer = exists && owner_of(".") ? owner_of(".") : geteuid();
+    uid_t other = find_other_user(config, writer);
+    bool is_service = user_is_of_service(config) && getpwnam(INSTALLED_USER);
+    struct error error;
+    if (is_service && !fnmatch(RESTRICTED_PLACES, path, FNM_EXTMATCH))
+        finding_warning("the systemd unit cannot use %s, unless you have changed it" THEN
+                        "See deploy/docs/install.md#data-directory in the manual.",
+                        path);
+    user_become_writer();
+    if (other && is_service)
+        PROBLEM("the service could not use the data, because %s is not a directory of its "
+                "user" RUN_AS_ROOT "install -d -m 700 -o " INSTALLED_USER " %s",
+                path, finding_word(path));
+    else if (writer != geteuid())
+        PROBLEM("%s belongs to the user %s" THEN "Run this command as that user, or as root.", path,
+                user_name(writer));
+    else if (access(".", W_OK) < 0)
+        PROBLEM("the user %s cannot write %s", user_name(writer), path);
+    else if (exists && owners_check_data(config, ".", writer, &error))
+        PROBLEM("%s", error.text);
+    else if (other)
+        finding_warning("%s has no data, but the user %s, who owns the node's files, could not use "
+                        "the copy" THEN
+                        "If the node runs as that user, first create the directory for it.",
+                        path, user_name(other));
+    else
+        finding_ok("%s has no data", path);
+    user_return();
+}
+
 /* Changes into the data directory, or into the one in which it will be created. */
 static void check_data_dir(const struct node *node)
 {
     const char *data_dir = node->config->data_dir;
     struct error error;
-    struct stat status;
     int code = datadir_visit(data_dir, &error);
     bool exists = !code;
     user_find(node->config, exists, true);
@@ -84,14 +139,8 @@ static void check_data_dir(const struct node *node)
                 data_dir);
     else if (exists && staging_has_data())
         report_data(node);
-    else if (exists && !stat(".", &status) && status.st_uid && status.st_uid != geteuid())
-        PROBLEM("%s belongs to the user %s" THEN "Run this command as that user. If systemd starts "
-                "the node, root may instead remove the empty directory.",
-                data_dir, user_name(status.st_uid));
-    else if (access(".", W_OK) < 0)
-        PROBLEM("the user %s cannot write %s", user_name(geteuid()), data_dir);
     else
-        finding_ok("%s has no data", data_dir);
+        check_owner(node->config, exists);
 }
 
 static void check_space(const struct node *node)

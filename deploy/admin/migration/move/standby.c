@@ -6,6 +6,7 @@
 #include "common/file.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/user.h"
 #include "deploy/admin/migration/move/copy.h"
 #include "deploy/admin/migration/move/hooks.h"
@@ -41,7 +42,8 @@ static struct standby {
     struct dialog_head request;
     struct buffer data, reply;
     struct error error;
-    int late_code; /* of a request without a reply */
+    unsigned earlier_problems; /* found before this request */
+    int late_code;             /* of a request without a reply */
 
     struct move_plan plan;
     struct buffer texts; /* of DIALOG_CHECK */
@@ -122,6 +124,8 @@ static int take_plan(void)
 /* Findings are printed on stdout, which is a file in memory. */
 static int reply_findings(void)
 {
+    uint32_t problems = findings_problems() - own.earlier_problems;
+    buffer_append(&own.reply, &problems, sizeof(problems));
     off_t length = fflush(stdout) ? -1 : lseek(STDOUT_FILENO, 0, SEEK_CUR);
     if (length < 0 || pread(STDOUT_FILENO, buffer_reserve(&own.reply, (size_t)length),
                             (size_t)length, 0) != length)
@@ -187,6 +191,7 @@ static int on_lock(void)
     int code = take_plan();
     if (!code && fchdir(own.directory_fd) < 0)
         code = error_set_errno(&own.error, -errno, "cannot return to the working directory");
+    user_become_writer();
     code = code ? code : datadir_enter(own.config->data_dir, &own.error);
     code = code ? code : datadir_lock("standby", LAUNCH_LOCK_WAIT_MS, &own.own_lock_fd, &own.error);
     code = code ? code : lock_node(LAUNCH_LOCK_WAIT_MS);
@@ -344,14 +349,16 @@ static int on_ready(void)
 static int succeed(void)
 {
     int code = datadir_visit(own.config->data_dir, &own.error);
+    uint64_t end_ms = clock_monotonic_ms() + MOVE_SUCCESSION_MS;
+    pid_t predecessor = 0;
+    while (!code && (predecessor = datadir_lock_owner("standby")) && clock_monotonic_ms() < end_ms)
+        (void)usleep(MOVE_POLL_MS * 1000);
+    if (predecessor > 0)
+        (void)kill(predecessor, SIGKILL);
     code = code ? code : user_become_owner(".", &own.error);
-    if (code)
-        return code;
-    code = datadir_lock("standby", MOVE_SUCCESSION_MS, &own.own_lock_fd, &own.error);
-    pid_t predecessor = code == -EBUSY ? datadir_lock_owner("standby") : 0;
-    if (predecessor > 0 && !kill(predecessor, SIGKILL))
-        code = datadir_lock("standby", LAUNCH_LOCK_WAIT_MS, &own.own_lock_fd, &own.error);
-    return code;
+    return code ? code
+                : datadir_lock("standby", predecessor ? LAUNCH_LOCK_WAIT_MS : MOVE_SUCCESSION_MS,
+                               &own.own_lock_fd, &own.error);
 }
 
 static int reply_state(void)
@@ -409,7 +416,11 @@ static void serve_request(void)
         [DIALOG_DISCARD] = on_discard};
     enum dialog_kind kind = own.request.kind;
     own.reply.length = 0;
+    own.earlier_problems = findings_problems();
+    if ((kind >= DIALOG_LOAD && kind <= DIALOG_COMMIT) || kind >= DIALOG_EXAMINE)
+        user_become_writer(); /* the hooks keep the rights of root */
     int code = own.late_code ? own.late_code : handlers[kind]();
+    user_return();
     own.late_code = dialog_has_reply(kind) ? 0 : code;
     if (dialog_has_reply(kind) && code)
         say(DIALOG_FAILED, own.error.text, strlen(own.error.text));
@@ -451,8 +462,10 @@ int standby_serve(const struct config *config, int in_fd, int out_fd)
     }
     reach_close();
     close_copy();
+    user_become_writer();
     if (own.launch_lock_fd >= 0)
         staging_abandon();
+    user_return();
     return EXIT_CODE_OK;
 }
 

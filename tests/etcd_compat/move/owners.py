@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+"""Root moves into nodes that run as the user of the service, with data_dir on another disk.
+
+usage: owners.py BUILD [CLASS[.TEST] ...]
+"""
+import ctypes
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from support.lib.testing import run_tests
+from etcd_compat.move.command import MOVED, NODES_ARE_DOWN, UNCHANGED
+from etcd_compat.move.outcome import is_fenced
+from etcd_compat.move.stores import Stores
+
+BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
+CLONE_NEWNS, USER = 0x20000, 4242
+
+
+@unittest.skipUnless(shutil.which("etcd"), "etcd is not on the PATH")
+class Owners(unittest.TestCase):
+    def setUp(self):
+        """The user gets copies of the programs, because it may be unable to reach the build folder."""
+        if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.call(["mount", "--make-rprivate", "/"]):
+            self.skipTest("this needs a mount namespace")
+        self.programs = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in "launch", "admin", "storaged", "raftd", "httpd", "etcdd", "repl":
+            shutil.copy(BUILD / f"conure-{name}", self.programs)
+        self.stores = self.enterContext(Stores(self.programs, "--heartbeat-interval=20", "--election-timeout=200",
+                                               has_standbys=True))
+        self.nodes = self.stores.conure.nodes
+        self.stores.call(self.stores.etcd, "Put", key=b"key", value=b"kept")
+        subprocess.run(["chmod", "-R", "a+rX", self.programs, *(node.config for node in self.nodes)], check=True)
+        for node in self.nodes:
+            node.folder.chmod(0o755)
+            os.chown(node.settings["cluster_key_file"], USER, USER)
+            node.prefix = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "env", "--chdir=/"]
+
+    def install_service(self):
+        """In a copy of /etc, which only this test sees."""
+        etc = self.programs / "etc"
+        etc.mkdir(0o755)
+        shutil.copy("/etc/ld.so.cache", etc)
+        (etc / "passwd").write_text(f"root:x:0:0::/:/bin/sh\nconuredb:x:{USER}:{USER}::/:/bin/false\n")
+        (etc / "conuredb").symlink_to(self.nodes[0].folder)
+        subprocess.run(["mount", "--bind", etc, "/etc"], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", "/etc"], check=True)
+
+    def create_directories(self):
+        for node in self.nodes:
+            node.data.mkdir(0o700)
+            os.chown(node.data, USER, USER)
+
+    def output(self, command, code):
+        self.assertEqual(command.finish(), code, command.output())
+        return command.output()
+
+    def check_move(self):
+        self.output(self.stores.move("--yes"), MOVED)  # only root can stop this etcd
+        self.assertEqual({path.lstat().st_uid for node in self.nodes for path in node.data.rglob("*")}, {USER})
+        self.assertEqual(self.stores.call(self.stores.conure, "Range", key=b"key").kvs[0].value, b"kept")
+
+    def test_the_printed_commands_lead_to_a_move(self):
+        self.assertIn("could not use the copy", self.output(self.stores.move("--dry-run"), 0))
+        self.install_service()
+        missing, of_root, of_another = self.nodes
+        of_root.data.mkdir()
+        of_another.data.mkdir()
+        os.chown(of_another.data, USER + 1, USER + 1)
+        commands = re.findall(r"Run as root: (install .*)", self.output(self.stores.move("--yes"), UNCHANGED))
+        self.assertEqual(len(commands), 3)
+        self.assertFalse(missing.data.exists())
+        subprocess.run(" && ".join(commands), shell=True, check=True)
+        self.check_move()
+
+    def test_what_the_user_cannot_do_fails_before_the_fence(self):
+        self.create_directories()
+        (self.nodes[1].data / "run").mkdir()
+        output = self.output(self.stores.move("--dry-run"), UNCHANGED)
+        subprocess.run(re.search(r"chown -R \S+ \S+", output)[0], shell=True, check=True)
+        for path in self.programs, self.nodes[0].folder:
+            path.chmod(0o700)
+            self.assertNotIn("Fencing", self.output(self.stores.move("--yes"), UNCHANGED))
+            path.chmod(0o755)
+        self.stores.standby = None
+        self.check_move()
+
+    def test_the_way_back(self):
+        self.create_directories()
+        self.output(self.stores.move("--yes", stop="exit 1"), UNCHANGED)
+        command = self.stores.move("--yes")
+        command.hold_at("verify")
+        command.child.send_signal(signal.SIGKILL)
+        self.assertIs(self.stores.obey(command), self.stores.etcd)
+        command = self.stores.move("--yes", start="exit 1")
+        self.output(command, NODES_ARE_DOWN)
+        self.stores.start_etcd()
+        self.output(self.stores.run("sh", "-c", command.undo_command()), 0)
+        self.assertFalse(self.stores.insist(self.stores.etcd, is_fenced))
+        self.check_move()
+
+
+run_tests()
