@@ -464,8 +464,11 @@ void archive_free(struct archive *archive)
         archive_writer_hurry(archive->options.writer);
     end_view(archive);             /* the next start begins another base copy */
     worker_drain(archive->worker); /* each step that ends begins the next one */
-    if (!archive->is_failing && archive->is_open)
+    /* The volume may be back. If the writer has died, only the second attempt has a new one. */
+    for (int i = 0; i < 2 && (archive->pending.length || archive->step.entries.length); i++) {
         archive_continue(archive);
+        worker_drain(archive->worker);
+    }
     worker_free(archive->worker);
     loop_timer_cancel(archive->options.loop, &archive->timer);
     end_view(archive);

@@ -35,7 +35,7 @@ struct archive_options {
 
 /* Returns 0 or a negative errno. */
 int archive_new(struct archive **ret_archive, const struct archive_options *options);
-/* Writes what is in memory, unless the disk has failed or is silent. */
+/* Writes what is in memory, unless the disk fails or is silent. */
 void archive_free(struct archive *archive);
 
 /* Must be called for each entry, after it was applied. */

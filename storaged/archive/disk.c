@@ -105,6 +105,7 @@ static int continue_files(struct archive_disk *disk)
         uint64_t index = files[ARCHIVE_LOG].list[i - 1].index;
         const struct archive_file *base = archive_find(&files[ARCHIVE_BASE], index);
         disk->has_base = base != NULL;
+        disk->base_index = index;
         disk->base_bytes = base ? base->bytes : 0;
         code = continue_log(disk, index);
         if (!code && !disk->log_fd) /* the process ended while it created the file */
@@ -124,7 +125,10 @@ int archive_disk_open(struct archive_disk *disk, struct error *error)
             disk->backup_dir);
     code = lock_folder(disk);
     if (code == -EWOULDBLOCK)
-        return error_set(error, -EBUSY, "%s is in use by another node", disk->folder);
+        return error_set(
+            error, -EBUSY,
+            "%s is in use by another node, or by a former process that waits for the volume",
+            disk->folder);
     if (!code)
         code = continue_files(disk);
     if (!code)
@@ -135,9 +139,14 @@ int archive_disk_open(struct archive_disk *disk, struct error *error)
 
 int archive_disk_check_folder(const struct archive_disk *disk)
 {
-    struct stat named, opened;
-    if (stat(disk->folder, &named) || fstat(disk->lock_fd, &opened))
+    char base[ARCHIVE_PATH_BYTES_MAX];
+    struct stat named, opened, log;
+    archive_path(base, disk->folder, ARCHIVE_BASE, disk->base_index);
+    if (stat(disk->folder, &named) || fstat(disk->lock_fd, &opened) ||
+        (disk->has_base && access(base, F_OK)))
         return -errno;
+    if (disk->log_fd && !fstat(disk->log_fd, &log) && !log.st_nlink)
+        return -ENOENT;
     return named.st_dev == opened.st_dev && named.st_ino == opened.st_ino ? 0 : -ESTALE;
 }
 
@@ -326,6 +335,7 @@ int archive_disk_end_base(struct archive_disk *disk, const struct bulk_end *end)
         return code;
     archive_path(path, disk->folder, ARCHIVE_BASE, disk->bulk_index);
     disk->has_base = true;
+    disk->base_index = disk->bulk_index;
     disk->base_bytes = stat(path, &status) == 0 ? (uint64_t)status.st_size : 0;
     disk->since_base_bytes = disk->log_bytes;
     limit_space(disk);

@@ -28,7 +28,7 @@ struct archive_disk {
     bool has_fence;   /* one was written since the log file was opened (log.h) */
     /* The newest complete base copy, and what the log contains since then. */
     bool has_base;
-    uint64_t base_bytes, since_base_bytes;
+    uint64_t base_index, base_bytes, since_base_bytes;
     struct bulk *bulk; /* the base copy that is being written */
     uint64_t bulk_index;
 };
@@ -36,7 +36,8 @@ struct archive_disk {
 /* Opens the folder of this node, or creates it, and finds the end of its log. The text of an error
  * says what an operator can do. */
 int archive_disk_open(struct archive_disk *disk, struct error *error);
-/* Fails if the path no longer leads to the open folder, for example because a volume now covers it. */
+/* Fails if the path no longer leads to the open folder, for example because a volume now covers it, or if
+ * somebody has deleted the current files. */
 int archive_disk_check_folder(const struct archive_disk *disk);
 void archive_disk_close(struct archive_disk *disk);
 /* The next archive_disk_open creates a new folder. */

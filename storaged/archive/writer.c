@@ -29,6 +29,7 @@ struct archive_writer {
     pid_t spawner;
     int spawner_fd;
     struct channel channel; /* to the current writer */
+    bool has_timed_out;
 };
 
 struct result {
@@ -157,11 +158,12 @@ int archive_writer_run(struct archive_writer *writer, struct archive_step *step,
     struct channel *channel = &writer->channel;
     struct result result;
     channel->began_ms = clock_monotonic_ms();
-    int code = step->opens ? replace_writer(writer) : 0;
+    int code = writer->has_timed_out ? -ETIMEDOUT : step->opens ? replace_writer(writer) : 0;
     code = code ? code : transfer(channel, POLLOUT, step, sizeof(*step));
     code = code ? code : transfer_buffers(channel, POLLOUT, step);
     code = code ? code : transfer(channel, POLLIN, &result, sizeof(result));
     if (code) {
+        writer->has_timed_out = code == -ETIMEDOUT;
         *disk = closed_disk(writer->config);
         step->has_made_space = false;
         if (code == -EPIPE)

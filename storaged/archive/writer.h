@@ -25,5 +25,5 @@ void archive_writer_free(struct archive_writer *writer);
 /* Like archive_step_run. `disk` becomes a copy of the writer's, whose descriptors must not be used. */
 int archive_writer_run(struct archive_writer *writer, struct archive_step *step,
                        struct archive_disk *disk);
-/* From now on, a step fails once the volume is silent. May be called while one runs. */
+/* From now on, all steps fail once the volume is silent. May be called while one runs. */
 void archive_writer_hurry(struct archive_writer *writer);

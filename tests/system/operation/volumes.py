@@ -89,6 +89,27 @@ class Mounts(Case):
         self.mount("--bind", self.volume, self.point)
         self.assert_restores(self.put("after"), 2)
 
+    def test_a_stop_writes_to_a_volume_that_has_just_returned(self):
+        self.mount("--bind", self.volume, self.point)
+        self.node.start()
+        self.await_backup(self.put("before"))
+        unmount(self.point)
+        self.put("meanwhile")
+        self.await_problem("No such file")
+        self.mount("--bind", self.volume, self.point)
+        self.node.stop()
+        copy = Node(BUILD, name="copy", folder=self.node.folder)
+        self.assertIn("Restored 2 keys", copy.restore(self.point / "backups"))
+
+    def test_deleted_files_are_replaced(self):
+        self.mount("--bind", self.volume, self.point)
+        self.node.start()
+        self.await_backup(self.put("before"))
+        for keys, kind in enumerate(("base", "log"), 2):
+            for path in self.volume.glob(f"backups/*/{kind}-*"):
+                path.unlink()
+            self.assert_restores(self.put(kind), keys)
+
     def test_a_killed_writer_is_replaced(self):
         self.mount("--bind", self.volume, self.point)
         self.node.start()
