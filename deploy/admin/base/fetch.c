@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <curl/curl.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -42,8 +43,8 @@ static size_t on_header(char *bytes, size_t one, size_t length, void *context)
 }
 
 /* The timeouts of libcurl include the name lookup, so it gets the addresses through CURLOPT_RESOLVE.
- * Returns NULL if there are none; libcurl then reports the reason. */
-static struct curl_slist *resolve(const char *url)
+ * Returns NULL if there are none, perhaps with an error of getaddrinfo. libcurl knows *.localhost. */
+static struct curl_slist *resolve(const char *url, int *ret_code)
 {
     CURLU *parts = curl_url();
     char *host = NULL, *port = NULL, text[NI_MAXHOST];
@@ -52,7 +53,8 @@ static struct curl_slist *resolve(const char *url)
     if (parts && !curl_url_set(parts, CURLUPART_URL, url, CURLU_GUESS_SCHEME) &&
         !curl_url_get(parts, CURLUPART_HOST, &host, 0) &&
         !curl_url_get(parts, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) && host[0] != '[' &&
-        !getaddrinfo(host, NULL, &hints, &found)) {
+        fnmatch("*.localhost", host, FNM_CASEFOLD) != 0 &&
+        !(*ret_code = getaddrinfo(host, NULL, &hints, &found))) {
         buffer_printf(&line, "%s:%s:", host, port);
         for (const struct addrinfo *at = found; at; at = at->ai_next)
             if (!getnameinfo(at->ai_addr, at->ai_addrlen, text, sizeof(text), NULL, 0,
@@ -112,7 +114,9 @@ static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
 struct fetched fetch(const struct config *config, struct fetch_call call)
 {
     char complete[LIMIT_URL_BYTES_MAX + 128];
-    struct curl_slist *headers = NULL, *addresses = call.url ? resolve(call.url) : NULL;
+    int lookup_code = 0; /* libcurl must not wait for silent name servers again */
+    struct curl_slist *headers = NULL,
+                      *addresses = call.url ? resolve(call.url, &lookup_code) : NULL;
     CURL *easy = curl_easy_init();
     struct fetched answer = {.status = 0};
     long wait_ms = call.wait_ms ? call.wait_ms : ANSWER_MS_MAX;
@@ -141,10 +145,13 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
         (void)curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, DATADIR_ADMIN_PATH);
     set_tls(easy, config, &call);
     user_become_node(); /* libcurl opens the files that the configuration names */
-    CURLcode code = curl_easy_perform(easy);
+    CURLcode code = lookup_code == EAI_AGAIN ? CURLE_COULDNT_RESOLVE_HOST : curl_easy_perform(easy);
     user_return();
     if (!call.url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
         strcpy(answer.reason, "nothing listens on " DATADIR_ADMIN_PATH);
+    if (lookup_code == EAI_AGAIN)
+        snprintf(answer.reason, sizeof(answer.reason), "Could not resolve host: %s",
+                 gai_strerror(lookup_code));
     if (addresses && code == CURLE_OPERATION_TIMEDOUT)
         snprintf(answer.reason, sizeof(answer.reason), "timed out after %ld ms", wait_ms);
     take_answer(easy, code, &answer);

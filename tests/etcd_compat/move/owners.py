@@ -68,6 +68,10 @@ class Owners(unittest.TestCase):
 
     def test_the_printed_commands_lead_to_a_move(self):
         self.assertIn("could not use the copy", self.output(self.stores.move("--dry-run"), 0))
+        key = self.nodes[0].settings["cluster_key_file"]
+        shutil.chown(key, "nobody")
+        self.assertIn("install -d -m 700 -o nobody", self.output(self.stores.move("--dry-run"), UNCHANGED))
+        os.chown(key, USER, USER)
         self.install_service()
         missing, of_root, of_another = self.nodes
         of_root.data.mkdir()
@@ -77,6 +81,8 @@ class Owners(unittest.TestCase):
         self.assertEqual(len(commands), 3)
         self.assertFalse(missing.data.exists())
         subprocess.run(" && ".join(commands), shell=True, check=True)
+        relative = self.stores.move("--dry-run", standby=f"CONURE_DATA_DIR=data {self.stores.standby}")
+        self.assertIn("absolute path", self.output(relative, UNCHANGED))
         self.check_move()
 
     def test_what_the_user_cannot_do_fails_before_the_fence(self):
@@ -89,6 +95,12 @@ class Owners(unittest.TestCase):
             self.assertNotIn("Fencing", self.output(self.stores.move("--yes"), UNCHANGED))
             path.chmod(0o755)
         self.stores.standby = None
+        (self.programs / "members").touch(0o600)
+        flags = [f"--members-file={self.programs}/members"]
+        if int(pathlib.Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").read_text()) > 443:
+            flags.append("--http-addr=127.0.0.1:443")
+        for flag in flags:
+            self.assertIn("Permission denied", self.output(self.stores.move("--dry-run", flag), UNCHANGED))
         self.check_move()
 
     def test_the_way_back(self):

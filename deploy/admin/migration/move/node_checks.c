@@ -1,5 +1,6 @@
 #include "deploy/admin/migration/move/node_checks.h"
 
+#include "common/config/members_file.h"
 #include "common/config/owners.h"
 #include "common/crc32c.h"
 #include "deploy/admin/base/findings.h"
@@ -17,6 +18,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define MIB (1u << 20)
@@ -82,6 +84,14 @@ static uid_t find_other_user(const struct config *config, uid_t writer)
     return fits || !strcmp(config->data_dir, INSTALLED_DATA_DIR) ? 0 : user;
 }
 
+/* A person may give own files to a node that root runs. An account without a login has them for its service. */
+static bool is_service_account(uid_t user)
+{
+    const struct passwd *entry = getpwuid(user);
+    return entry && (!strcmp(entry->pw_name, INSTALLED_USER) ||
+                     !fnmatch("*/@(nologin|false)", entry->pw_shell, FNM_EXTMATCH));
+}
+
 /* Root writes the copy as the owner of data_dir, which proves that this user can reach and write it, and
  * run the programs. */
 static void check_owner(const struct config *config, bool exists)
@@ -96,10 +106,14 @@ static void check_owner(const struct config *config, bool exists)
                         "See deploy/docs/install.md#data-directory in the manual.",
                         path);
     user_become_writer();
-    if (other && is_service)
+    if (is_service && path[0] != '/')
+        PROBLEM("the service would look for %s in another working directory" THEN
+                "Set data_dir to an absolute path.",
+                path);
+    else if (other && is_service_account(other))
         PROBLEM("the service could not use the data, because %s is not a directory of its "
-                "user" RUN_AS_ROOT "install -d -m 700 -o " INSTALLED_USER " %s",
-                path, finding_word(path));
+                "user" RUN_AS_ROOT "install -d -m 700 -o %s %s",
+                path, user_name(other), finding_word(path));
     else if (writer != geteuid())
         PROBLEM("%s belongs to the user %s" THEN "Run this command as that user, or as root.", path,
                 user_name(writer));
@@ -158,6 +172,16 @@ static void check_space(const struct node *node)
                    needed / MIB);
 }
 
+static void check_members_file(const struct config *config)
+{
+    struct member_list list;
+    struct error error;
+    user_become_node();
+    if (config->members_file[0] && members_file_read(config->members_file, &list, &error))
+        PROBLEM("%s", error.text);
+    user_return();
+}
+
 static void check_renewal(const struct config *config)
 {
     if (config->tls_cert[0] && running_has_original(config->tls_cert))
@@ -212,7 +236,10 @@ static void check_ports(const struct node *node)
     struct place_port ports[PLACE_PORTS_MAX];
     if (datadir_lock_owner("launch"))
         return; /* they are that node's, which check_data_dir has reported */
+    if (getxattr("/proc/self/exe", "security.capability", NULL, 0) < 0)
+        user_become_node(); /* ports below 1024 need root, or setcap */
     unsigned count = place_try_ports(node->config, ports);
+    user_return();
     for (const struct place_port *port = ports; port < ports + count; port++) {
         int code = port->code;
         if (code == -EADDRINUSE && ports_include(node->etcd, port->address->port))
@@ -262,6 +289,7 @@ void node_checks_run(const struct config *config, const struct move_plan *plan,
         {"data_dir", check_data_dir},
         {"disk", check_space},
         {"config", .shared = files_check_configuration},
+        {"config", .shared = check_members_file},
         {"key", .shared = files_check_keys},
         {"certificate", .shared = files_check_certificate},
         {"certificate", .shared = check_renewal},
