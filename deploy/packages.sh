@@ -47,7 +47,7 @@ select_group() {
         has npm || install npm # other builds of Node.js include it, and conflict with Debian's
         unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
     kubernetes)
-        install containernetworking-plugins buildah debootstrap nftables
+        install containernetworking-plugins buildah debootstrap nftables psmisc
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's
         unpack containerd ;;
     nspawn) unpack systemd-container ;;

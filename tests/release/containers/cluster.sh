@@ -4,8 +4,10 @@
 # usage: cluster.sh images SOURCE     builds the images, one of them from SOURCE/deploy/Containerfile; needs apt's mirror
 #        cluster.sh layer TAG BUILD   makes conuredb:TAG from that image and the programs of a build
 #        cluster.sh pause             builds only the image that every pod needs
+#        cluster.sh wrap IMAGE FILE   builds an image, named NAME:TAG, that has only this program
 #        cluster.sh up                starts an empty cluster on ConureDB, with volumes, and DNS if its image exists
 #        cluster.sh up SNAPSHOT       starts a cluster on etcd, with leader election and an audit log of lists and watches
+#        cluster.sh up kubeadm        starts only containerd, on a node with its own /etc, which is ready for kubeadm init
 #        cluster.sh run COMMAND...    runs a command on the node, with KUBECONFIG set
 #        cluster.sh start|kill NAME   on the node: starts or kills a component, such as etcd-store1 or scheduler
 #        cluster.sh down              ends all processes; the logs remain in $CLUSTER_DIR/node/log until the next "up"
@@ -72,14 +74,23 @@ build_base() {
     rm -rf "$root"
 }
 
-# An image with one static program. The arguments are the name and the program.
-build_static() {
-    local container
+# An image with one program and its libraries. The arguments are the name with its tag, and the program.
+build_wrapped() {
+    local container library
     container=$(builder from scratch)
-    builder add -q "$container" "$(realpath "$2")" "/bin/$1"
-    builder config --env PATH=/bin --cmd "/bin/$1" "$container"
-    builder commit -q --rm --format docker "$container" "localhost/$1:test"
-    export_image "$1:test" "$1:test"
+    builder add -q "$container" "$(realpath "$2")" "/bin/${1%:*}"
+    # ldd omits the loader of a program that has no libraries.
+    for library in $({ readelf -p .interp "$2"; ldd "$2"; } 2> /dev/null | grep -o '/[^ ]*' | sort -u); do
+        builder add -q "$container" "$(realpath "$library")" "$library"
+    done
+    builder config --env PATH=/bin --entrypoint "[\"/bin/${1%:*}\"]" "$container"
+    builder commit -q --rm --format docker "$container" "localhost/$1"
+    export_image "$1" "$1"
+}
+
+wrap() {
+    prepare_builder
+    build_wrapped "$@" > /dev/null
 }
 
 build_pause() {
@@ -87,9 +98,10 @@ build_pause() {
     cc -static -Os -o "$dir/build/pause" -x c - << 'END'
 #include <signal.h>
 #include <unistd.h>
-int main(void) { signal(SIGCHLD, SIG_IGN); signal(SIGTERM, _exit); for (;;) pause(); }
+/* kubeadm's health check passes -v, and waits for the exit. */
+int main(int count, char **words) { signal(SIGCHLD, SIG_IGN); signal(SIGTERM, _exit); while (count == 1) pause(); }
 END
-    build_static pause "$dir/build/pause"
+    build_wrapped pause:test "$dir/build/pause"
 }
 
 build_images() {
@@ -97,7 +109,7 @@ build_images() {
     # shellcheck disable=SC2016 # a field of apt
     mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
     build_pause
-    build_static coredns "$(command -v coredns)"
+    build_wrapped coredns:test "$(command -v coredns)"
     builder inspect --type image localhost/base:test > /dev/null 2>&1 || build_base "$mirror"
     say "the base image exists"
     (cd "$1" && builder build --isolation chroot --pull-never --format docker --build-arg BASE=localhost/base:test \
@@ -207,7 +219,9 @@ networking: {serviceSubnet: $service_net}
 END
     kubeadm init phase certs all --config "$node/etc/kubeadm.yaml" > "$node/log/kubeadm.log" 2>&1
     kubeadm init phase kubeconfig all --config "$node/etc/kubeadm.yaml" --kubeconfig-dir "$pki" >> "$node/log/kubeadm.log" 2>&1
+}
 
+configure_node() {
     local plugins
     plugins=$(dirname "$(command -v host-local)")
     cat > "$node/etc/containerd.toml" << END
@@ -233,7 +247,7 @@ authentication: {x509: {clientCAFile: $pki/ca.crt}}
 containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
 cgroupDriver: cgroupfs
 cgroupsPerQOS: false
-enforceNodeAllocatable: []
+enforceNodeAllocatable: [none]
 failCgroupV1: false
 failSwapOn: false
 localStorageCapacityIsolation: false
@@ -292,6 +306,10 @@ component() {
     scheduler) exec kube-scheduler --kubeconfig="$pki/scheduler.conf" "${flags[@]}" ;;
     containerd) exec containerd --config "$node/etc/containerd.toml" ;;
     kubelet) exec kubelet --config="$node/etc/kubelet.yaml" --kubeconfig="$pki/kubelet.conf" --node-ip=$node_ip ;;
+    kubeadm-kubelet) # with the flags of kubeadm's drop-in for systemd
+        read -ra flags <<< "$(cut -d '"' -f 2 /var/lib/kubelet/kubeadm-flags.env)"
+        exec kubelet --config=/var/lib/kubelet/config.yaml --kubeconfig=/etc/kubernetes/kubelet.conf \
+            --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf "${flags[@]}" ;;
     proxy) exec kube-proxy --config="$node/etc/proxy.yaml" ;;
     *) fail "unknown component: $1" ;;
     esac
@@ -368,11 +386,18 @@ END
 }
 
 # The arguments are the files of the images.
-start_kubernetes() {
-    configure_kubernetes
-    for name in containerd apiserver; do start $name; done
+start_containerd() {
+    configure_node
+    start containerd
     await "containerd is ready" ctr version
     for image; do ctr -n k8s.io images import "$image" > /dev/null; done
+}
+
+# The arguments are the files of the images.
+start_kubernetes() {
+    configure_kubernetes
+    start apiserver
+    start_containerd "$@"
     await "the API server is ready" kubectl get --raw /readyz
     for name in controllers scheduler kubelet proxy; do start $name; done
     kubectl create clusterrolebinding logs-and-exec --clusterrole=system:kubelet-api-admin \
@@ -407,8 +432,19 @@ boot_on_etcd() {
     start_kubernetes "$dir/images/pause-test.tar"
 }
 
+# kubeadm and install.sh write to these folders. An overlay would not do, because the machine's root owns the lower files.
+boot_for_kubeadm() {
+    mkdir -p "$node"/own/{etc/{ssl,systemd/system},opt,usr/local}
+    cp -RP /etc/{alternatives,hosts,ld.so.cache,login.defs,nsswitch.conf,os-release,resolv.conf} "$node/own/etc"
+    for file in passwd group; do grep ^root: /etc/$file > "$node/own/etc/$file"; done
+    openssl rand -hex 16 > "$node/own/etc/machine-id"
+    for folder in etc opt usr/local; do mount --bind "$node/own/$folder" /$folder; done
+    start_containerd "$dir"/images/*.tar
+}
+
 boot() {
     prepare_node
+    if [ "${1:-}" = kubeadm ]; then boot_for_kubeadm; return; fi
     certify_store
     if (($#)); then boot_on_etcd "$1"; else boot_on_conuredb; fi
 }
@@ -466,6 +502,7 @@ build() {
 case ${1:-} in
 images) need debootstrap coredns; build build_images "$(realpath "${2:?the source folder}")" ;;
 pause) build build_pause ;;
+wrap) build "$@" ;;
 layer) build build_layer "${2:?the tag}" "$(realpath "${3:?the build folder}")" ;;
 up | down | start) "$@" ;;
 kill) kill -KILL "$(< "$node/pids/${2:?the component}")" ;;

@@ -17,3 +17,5 @@ test('kubernetes_move', find_program('kubernetes_move.py'), suite: ['nightly', '
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache + {'CONURE_BENCH': '1'})
 test('kubernetes_undo', find_program('kubernetes_undo.py'), suite: ['nightly', 'programs'], timeout: 3600, is_parallel: false,
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)
+test('kubeadm_move', find_program('kubeadm_move.py'), suite: ['nightly', 'programs'], timeout: 3600, is_parallel: false,
+  depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)

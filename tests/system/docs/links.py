@@ -80,7 +80,7 @@ def check_links():
 
 def check_examples():
     run = [page for page in files(".md") if f"'{page}'" in read("tests/system/docs/meson.build")
-           or f'"{page}"' in read("tests/release/containers/undo_steps.py")]
+           or any(f'"{page}"' in read(f"tests/release/containers/{name}_steps.py") for name in ("undo", "kubeadm"))]
     run += [page.with_name(name) for page in run for name in re.findall(r"<!-- test: follow (\S+) -->", read(page))]
     for page in files(".md"):
         if "```console" in read(page) and page not in run:
