@@ -1,6 +1,9 @@
 #include "common/error.h"
 
+#include "common/buffer.h"
+
 #include <errno.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -45,7 +48,22 @@ int error_set_errno(struct error *error, int code, const char *format, ...)
     return code;
 }
 
-/* ---- what systemd and sandboxes forbid ---- */
+const char *error_word(const char *text)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:";
+    static _Thread_local struct buffer word;
+    if (!text[strspn(text, plain)])
+        return text;
+    word.length = 0;
+    buffer_append(&word, "'", 1);
+    for (; *text; text++)
+        buffer_append(&word, *text == '\'' ? "'\\''" : text, *text == '\'' ? 4 : 1);
+    buffer_append(&word, "'", sizeof("'"));
+    return (const char *)word.bytes;
+}
+
+/* ---- what systemd, sandboxes and owners forbid ---- */
 
 /* The directories that a service cannot use, or only read, with these settings of systemd. The unit of
  * the Debian package has both. */
@@ -77,6 +95,15 @@ static bool is_hidden_file(const char *path, int code)
            S_ISREG(status.st_mode);
 }
 
+/* Whether root has copied it to the service's folder. Shortens the path to the part that is in the way. */
+static bool lacks_chown(char *path)
+{
+    struct stat status = {0};
+    for (char *end; stat(path, &status) < 0 && (end = strrchr(path, '/'));)
+        *end = '\0';
+    return geteuid() && !status.st_uid && !fnmatch("/etc/conuredb", path, FNM_LEADING_DIR);
+}
+
 int error_explain(struct error *error, int code, const char *path)
 {
     char real[PATH_MAX] = "";
@@ -93,6 +120,9 @@ int error_explain(struct error *error, int code, const char *path)
                      closed[i].path, closed[i].setting);
     if (is_hidden_file(path, code))
         snprintf(end, space, "; the sandbox hides this file until the daemon is restarted");
+    else if (code == -EACCES && space > 80 && lacks_chown(real)) /* never a part of the command */
+        snprintf(end, space, "; for a node of this user, run as root: chown -R %u /etc/conuredb/",
+                 geteuid());
     return code;
 }
 

@@ -23,9 +23,11 @@ int error_set(struct error *error, int code, const char *format, ...)
 int error_set_errno(struct error *error, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Appends why the process may not use the path, if that is not a matter of its owner and mode: systemd
- * hides some directories from a service, and a sandbox most files. `code` is the error of the attempt.
- * Returns it. */
+/* Returns the text as one word of a shell, for a command in a message. Valid until the next call. */
+const char *error_word(const char *text);
+
+/* Appends why the process may not use the path: systemd hides some directories from a service, a sandbox
+ * hides most files, or the service's files belong to root. `code` is the error of the attempt. Returns it. */
 int error_explain(struct error *error, int code, const char *path);
 
 /* Returns the exit code for a program that cannot start because of `code`, a negative errno:

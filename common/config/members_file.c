@@ -80,6 +80,7 @@ int members_file_read(const char *path, struct member_list *ret_list, struct err
         (void)close(fd);
     if (length < 0) {
         (void)error_set_errno(error, code, "cannot read members_file %s", path);
+        (void)error_explain(error, code, path);
         return -EINVAL;
     }
     text[length] = '\0';

@@ -58,11 +58,12 @@ static int search(const struct config *config, const char *path, const char *nam
         if (entry->fts_level == 1 && !is_own(config, entry->fts_name))
             (void)fts_set(tree, entry, FTS_SKIP);
         else if ((entry->fts_info == FTS_D || entry->fts_info == FTS_F) && !is_usable(entry, user))
-            code = error_set(
-                error, -EACCES,
-                "%s%s belongs to user id %u, so user id %u cannot use it: run the node "
-                "as the owner, or run as root: chown -R %u %s/",
-                name, entry->fts_path + length, entry->fts_statp->st_uid, user, user, name);
+            code =
+                error_set(error, -EACCES,
+                          "%s%s belongs to user id %u, so user id %u cannot use it: run the node "
+                          "as the owner, or run as root: chown -R %u %s/",
+                          name, entry->fts_path + length, entry->fts_statp->st_uid, user, user,
+                          error_word(name));
     }
     (void)fts_close(tree);
     return code;

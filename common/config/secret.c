@@ -12,10 +12,14 @@ int secret_check(const char *name, const char *path, const struct stat *status, 
                                              : S_IRWXO | S_IRWXG;
     if (!(status->st_mode & forbidden))
         return 0;
-    return error_set(error, -EINVAL, "%s %s: other users may access it: use %s", name, path,
-                     status->st_uid == geteuid()
-                         ? "chmod 600"
-                         : "chmod 440, with root as the owner and the group of the node");
+    const char *word = error_word(path);
+    if (status->st_uid == geteuid() || geteuid() == 0)
+        return error_set(error, -EINVAL, "%s %s: other users may access it: use chmod 600 %s", name,
+                         path, word);
+    return error_set(error, -EINVAL,
+                     "%s %s: other users may access it: use chmod 440, with root as the owner and "
+                     "the group of the node, or run as root: chown %u %s && chmod 600 %s",
+                     name, path, geteuid(), word, word);
 }
 
 static int read_text(int fd, struct secret_text *file, struct error *error)

@@ -194,11 +194,13 @@ static int yaml_read(const struct config_reader *reader, const char *path, struc
 {
     struct yaml_source source = {.path = path, .reader = reader, .error = error};
     FILE *file = text.length ? fmemopen(text.bytes, text.length, "r") : fopen(path, "re");
-    if (!file && errno == EACCES)
-        return error_set(error, -EACCES,
-                         "cannot read configuration file %s: Permission denied; give it to the "
-                         "user who runs this program (chown)",
-                         path);
+    if (!file && errno == EACCES) {
+        (void)error_set(error, -EACCES,
+                        "cannot read configuration file %s: Permission denied; give it to the "
+                        "user who runs this program (chown)",
+                        path);
+        return error_explain(error, -EACCES, path);
+    }
     if (!file)
         return error_set_errno(error, -errno, "cannot read configuration file %s", path);
     if (!yaml_parser_initialize(&source.parser)) {

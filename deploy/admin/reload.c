@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #define BLOCKED_ADVICE "restart the node to apply this; until then, nothing is applied"
+#define OTHER_ID "copy this node's own file back. Only with an empty data_dir, "
 
 static struct setting {
     char name[60]; /* empty: the slot is free */
@@ -174,7 +175,9 @@ int reload_run(const struct config *unused, int words_count, char **words)
     (void)unused;
     reloads_all = getenv(ACCEPTED_CONFIG_VARIABLE);
     int code = load(&config, words_count, words, &error);
-    bool is_blocked = !code && take_changes(&config, SCOPE_NODE, BLOCKED_ADVICE, &message);
+    bool is_renamed = !code && is_changed(&config, config_key_of("node_id", '_'));
+    const char *advice = is_renamed ? OTHER_ID BLOCKED_ADVICE : BLOCKED_ADVICE;
+    bool is_blocked = !code && take_changes(&config, SCOPE_NODE, advice, &message);
     if (!code && !is_blocked)
         code = check_new_daemons(&config, &error);
     if (!code && !is_blocked)

@@ -152,7 +152,9 @@ static int load(const char *path, struct hard_state *ret_state, const char *node
             code = error_set(error, -EBADMSG,
                              HARD_STATE_PATH " is damaged: a field has an invalid value");
         else if (node_id && strcmp(state.identity.node_id, node_id))
-            code = error_set(error, -EPROTO, "data directory belongs to node %s, not to %s",
+            code = error_set(error, -EPROTO,
+                             "data directory belongs to node %s, not to %s: correct node_id, or if "
+                             "that is right, move the directory away",
                              state.identity.node_id, node_id);
         else
             code = check_numbers(&state, error);

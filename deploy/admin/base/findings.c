@@ -1,30 +1,13 @@
 #include "deploy/admin/base/findings.h"
 
-#include "common/buffer.h"
 #include "deploy/admin/base/print.h"
 
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 static const char *check;
 static unsigned problems;
-
-const char *finding_word(const char *text)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:";
-    static struct buffer word;
-    if (!text[strspn(text, plain)])
-        return text;
-    word.length = 0;
-    buffer_append(&word, "'", 1);
-    for (; *text; text++)
-        buffer_append(&word, *text == '\'' ? "'\\''" : text, *text == '\'' ? 4 : 1);
-    buffer_append(&word, "'", sizeof("'"));
-    return (const char *)word.bytes;
-}
 
 void findings_begin(const char *check_name)
 {

@@ -1,15 +1,15 @@
 /* Prints what checks have found on stdout. Each finding is one line, and each problem says what to do. */
 #pragma once
 
+#include "common/error.h"
+
 #include <stddef.h>
 
 /* In the text of a problem, these begin a further line: with advice, or with a command for a shell. */
 #define THEN "\n                 "
 #define RUN THEN "Run: "
 #define RUN_AS_ROOT THEN "Run as root: "
-
-/* Returns the text as one word of a shell. Valid until the next call. */
-const char *finding_word(const char *text);
+#define finding_word error_word /* an argument of such a command */
 
 /* Names the check to which the following findings belong. */
 void findings_begin(const char *check_name);

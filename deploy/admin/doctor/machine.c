@@ -143,16 +143,19 @@ void check_disk(struct doctor *doctor)
     }
     double free_gib = (double)disk.f_bavail * (double)disk.f_frsize / (1 << 30),
            all_gib = (double)disk.f_blocks * (double)disk.f_frsize / (1 << 30);
+    if (doctor->is_new && strcmp(doctor->config->data_dir, INSTALLED_DATA_DIR) != 0)
+        user_become_node();
     int sync_ms = measure_sync();
+    user_return();
     if (disk.f_flag & ST_RDONLY)
         finding_problem(
             "clustering.md#replace-a-node",
             "the file system is read-only, often after an error of the disk: see dmesg");
     else if (sync_ms == -EACCES && doctor->is_new)
         finding_problem("install.md#data-directory",
-                        "this user cannot write to data_dir, or cannot create it" RUN_AS_ROOT
+                        "the node cannot write to data_dir, or cannot create it" RUN_AS_ROOT
                         "install -d -m 700 -o %s %s",
-                        user_name(geteuid()), finding_word(doctor->config->data_dir));
+                        user_name(user_of_node()), finding_word(doctor->config->data_dir));
     else if (free_gib * (1 << 30) < (double)SPACE_MIN)
         finding_problem("troubleshooting.md#disk-full",
                         "only %.0f of %.0f MiB are free: free space", free_gib * 1024,
@@ -201,7 +204,7 @@ static void check_raft_host(const struct config *config)
     if (code == -EADDRNOTAVAIL)
         finding_problem("configuration.md",
                         "raft_addr: %s is not an address of this machine" THEN
-                        "If this is the configuration of another node, copy the right one.",
+                        "If this is another node's file, copy the right one, and restart the node.",
                         address.host);
     else
         finding_ok("used by the node");

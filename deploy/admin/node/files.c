@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
+#include "common/config/places.h"
 #include "common/config/secret.h"
 #include "common/config/token_text.h"
 #include "deploy/admin/base/findings.h"
@@ -9,27 +10,32 @@
 #include "httpd/http/certificate.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define RENEW                                                                                      \
     THEN "If init has created it: conure-launch init DIR --renew, and copy the node's tls/."
+#define COPY THEN "Another program may need it as it is. Give the node a copy, and use that path."
 
 struct named_file {
     const char *key, *path, *section;
-    enum { PUBLIC, GROUP_SECRET, SECRET } secrecy;
+    enum { PUBLIC, GROUP_SECRET, SECRET, DIRECTORY } secrecy;
     const char *creator; /* the command of conure-launch that creates one; NULL: there is none */
 };
 
-static void report_missing(const struct named_file *file)
+/* A node with seeds needs the same secret as they have, so it gets no command to copy blindly. */
+static void report_missing(const struct config *config, const struct named_file *file)
 {
     if (file->creator)
         finding_problem(file->section,
                         "%s %s does not exist" THEN "Copy it from another node. Only for the first "
-                        "node of a new cluster, create it." RUN "conure-launch %s %s",
-                        file->key, file->path, file->creator, finding_word(file->path));
+                        "node of a new cluster, create it%sconure-launch %s %s",
+                        file->key, file->path, config->seeds_count ? " with " : "." RUN,
+                        file->creator, finding_word(file->path));
     else
         finding_problem(file->section,
                         "%s %s does not exist" THEN "Copy it there, or correct the path. For a new "
@@ -37,29 +43,59 @@ static void report_missing(const struct named_file *file)
                         file->key, file->path);
 }
 
-/* Names the outermost directory that is in the way. Returns false if there is none. */
-static bool report_directory(const struct named_file *file)
+/* Whether only the node needs it: it is in the folder of the service, or in one that init has written. */
+static bool is_own(const struct config *config, const char *path)
 {
-    char path[LIMIT_PATH_BYTES_MAX];
+    char real[PATH_MAX];
+    const char *name = strrchr(config->file, '/');
+    size_t length = name ? (size_t)(name - config->file) : 0;
+    if (!name || !realpath(path, real) || strncmp(real, config->file, length) != 0)
+        return false;
+    if (places_is_of_service(config->file))
+        return !real[length] || real[length] == '/';
+    return strstr(config->cluster_key_file, "/secrets/cluster.key") &&
+           !fnmatch("/@(secrets|tls)?(/*)", real + length, FNM_EXTMATCH);
+}
+
+/* Whether it serves another user or group, as etcd's key does. A chown would break that program. */
+static bool is_shared(const struct config *config, const char *path, const struct stat *status)
+{
+    bool has_group = status->st_gid && status->st_gid != getegid() && (status->st_mode & S_IRWXG);
+    return status->st_uid != geteuid() && (status->st_uid || has_group) && !is_own(config, path);
+}
+
+/* Names the outermost directory that is in the way. Returns false if there is none. */
+static bool report_directory(const struct config *config, const struct named_file *file)
+{
+    char path[PATH_MAX];
+    struct stat status;
     for (const char *end = file->path; (end = strchr(end + 1, '/'));) {
-        snprintf(path, sizeof(path), "%.*s", (int)(end - file->path), file->path);
-        if (access(path, X_OK) == 0)
+        snprintf(path, sizeof(path), "%.*s", (int)(end + 1 - file->path), file->path);
+        if (access(path, X_OK) == 0 || stat(path, &status) < 0)
             continue;
-        finding_problem(file->section,
-                        "%s %s: the user %s cannot enter %s" THEN
-                        "Move the file, or open the directory." RUN_AS_ROOT "chmod a+x %s",
-                        file->key, file->path, user_name(geteuid()), path, finding_word(path));
+        char advice[128] = THEN "Move it, or open the directory." RUN_AS_ROOT "chmod a+x ";
+        const char *user = user_name(geteuid()), *word = finding_word(path);
+        if (status.st_uid == geteuid())
+            snprintf(advice, sizeof(advice), RUN "chmod u+rx ");
+        else if (is_own(config, path))
+            snprintf(advice, sizeof(advice), RUN_AS_ROOT "chown -R %s ", user);
+        bool needs_copy = file->secrecy != DIRECTORY && is_shared(config, path, &status);
+        finding_problem(file->section, "%s %s: the user %s cannot enter %s%s%s", file->key,
+                        file->path, user, path, needs_copy ? COPY : advice, needs_copy ? "" : word);
         return true;
     }
     return false;
 }
 
-static void report_rights(const struct named_file *file, uid_t owner, const char *flaw)
+static void report_rights(const struct config *config, const struct named_file *file,
+                          const struct stat *status, const char *flaw)
 {
-    const char *word = finding_word(file->path), *mode = file->secrecy == PUBLIC ? "644" : "600";
-    if (owner == geteuid())
+    const char *word = finding_word(file->path), *mode = file->secrecy == PUBLIC ? "u+r" : "600";
+    if (status->st_uid == geteuid())
         finding_problem(file->section, "%s %s: %s" RUN "chmod %s %s", file->key, file->path, flaw,
                         mode, word);
+    else if (is_shared(config, file->path, status))
+        finding_problem(file->section, "%s %s: %s" COPY, file->key, file->path, flaw);
     else
         finding_problem(file->section,
                         "%s %s: %s" THEN
@@ -69,21 +105,21 @@ static void report_rights(const struct named_file *file, uid_t owner, const char
 }
 
 /* Returns false after a problem that concerns the file, and not its content. */
-static bool is_accessible(const struct named_file *file)
+static bool is_accessible(const struct config *config, const struct named_file *file)
 {
     struct stat status;
     if (!file->path[0])
         return true;
     int code = stat(file->path, &status) < 0 ? errno : 0;
     if (code == ENOENT)
-        report_missing(file);
+        report_missing(config, file);
     else if (code || !S_ISREG(status.st_mode))
-        return code != EACCES || !report_directory(file);
+        return code != EACCES || !report_directory(config, file);
     else if (access(file->path, R_OK) < 0)
-        report_rights(file, status.st_uid, "the user of the node cannot read it");
+        report_rights(config, file, &status, "the user of the node cannot read it");
     else if (file->secrecy != PUBLIC &&
              secret_check(file->key, file->path, &status, file->secrecy == GROUP_SECRET, NULL))
-        report_rights(file, status.st_uid, "other users may access it");
+        report_rights(config, file, &status, "other users may access it");
     else
         return true;
     return false;
@@ -92,10 +128,13 @@ static bool is_accessible(const struct named_file *file)
 void files_check_configuration(const struct config *config)
 {
     const struct named_file file = {"--config", config->file, "configuration.md", PUBLIC};
+    const struct named_file data = {"data_dir", config->data_dir, "install.md", DIRECTORY};
     user_become_node();
+    if (data.path[0] == '/')
+        (void)report_directory(config, &data);
     if (!file.path[0])
         finding_ok("there is no file");
-    else if (is_accessible(&file))
+    else if (is_accessible(config, &file))
         finding_ok("the node can read %s", file.path);
     user_return();
 }
@@ -106,7 +145,7 @@ static void check_cluster_key(const struct config *config)
                                     "security.md#peer-encryption", SECRET, "new-key"};
     struct cluster_keys keys;
     struct error error = {""};
-    if (!is_accessible(&file))
+    if (!is_accessible(config, &file))
         return;
     if (!file.path[0]) {
         finding_ok(config->insecure ? "there is none, and insecure is true"
@@ -125,7 +164,7 @@ void files_check_keys(const struct config *config)
                                      "security.md#initial-token", SECRET, "new-token"};
     struct error error = {""};
     user_become_node();
-    if (is_accessible(&token) && token_text_check(token.path, &error))
+    if (is_accessible(config, &token) && token_text_check(token.path, &error))
         finding_problem(token.section, "%s", error.text);
     check_cluster_key(config);
     user_return();
@@ -161,7 +200,7 @@ void files_check_certificate(const struct config *config)
     bool has_all = true;
     user_become_node();
     for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
-        has_all = is_accessible(&files[i]) && has_all;
+        has_all = is_accessible(config, &files[i]) && has_all;
     if (has_all)
         check_content(config, section);
     user_return();

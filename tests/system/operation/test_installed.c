@@ -38,7 +38,7 @@ static bool install(void)
     }
     TYPES(0, "", "mkdir %s/conuredb %s/bin %s/empty && mount --bind %s %s/bin && cp %s %s", place,
           place, node.folder, binary(""), place, node.config, config_installed_path);
-    TYPES(0, "", "chmod 755 %s && chmod 644 %s", node.folder, config_installed_path);
+    TYPES(0, "", "chmod 1777 %s && chmod 644 %s", node.folder, config_installed_path);
     snprintf(output, sizeof(output), "%s/empty", node.folder);
     ck_assert_int_eq(chdir(output), 0);
     return true;

@@ -106,7 +106,7 @@ START_TEST(test_cluster_key_of_root_may_be_shared_with_a_group)
                  {0, 0640, NULL},
                  {0, 0660, "use chmod 600"},
                  {0, 0444, "chmod 600"},
-                 {1, 0440, "use chmod 440"},
+                 {1, 0440, "use chmod 600"},
                  {1, 0400, NULL}};
     make_file(ONE);
     for (unsigned i = 0; i < sizeof(files) / sizeof(*files); i++) {
