@@ -41,6 +41,12 @@ def cluster_of(socket: Path) -> str:
     return json.loads(request(socket, "GET /status")[1]).get("cluster_id", "")
 
 
+def open_files(host: Host) -> set[str]:
+    """The files of a node and of etcd to which every user has some access, with their modes."""
+    return set(host.run(r"find /etc/conuredb /etc/etcd /var/lib/conuredb -perm /o=rwx ! -type l -printf '%p %m\n' "
+                        "2> /dev/null")[1].splitlines())
+
+
 class Oracle:
     def __init__(self, site: Site, procedure: Procedure) -> None:
         self.site, self.procedure, self.owed = site, procedure, dict(procedure.data)
