@@ -138,7 +138,9 @@ int running_read(int pid, struct settings *settings, struct error *error)
         code = read_list(pid, "environ", 0, &variables);
     if (code == -ENOENT || code == -ESRCH)
         (void)error_set(error, code,
-                        "there is no process %d; start etcd, or name its configuration file", pid);
+                        "there is no process %d; start etcd unless it has been moved, or name its "
+                        "configuration file",
+                        pid);
     else if (code)
         (void)error_set_errno(error, code, "only root and etcd's user can read process %d", pid);
     else
