@@ -51,6 +51,7 @@ select_group() {
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's
         unpack containerd ;;
     nspawn) unpack systemd-container ;;
+    kernels) install qemu-system-x86 qemu-system-arm e2fsprogs kmod cpio xz-utils ;;
     *) echo "packages.sh: unknown group \"$1\": use" $(sed -n 's/^    \([a-z0-9_ |]*\)).*/\1/p' "$0" | tr -d '|') >&2 && exit 2 ;;
     esac
 }

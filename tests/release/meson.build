@@ -1,5 +1,6 @@
 subdir('apply')
 subdir('containers')
+subdir('kernels')
 subdir('names')
 subdir('packages')
 subdir('scripts')

@@ -52,7 +52,8 @@ ALL = {
 }
 NIGHTLY = {
     "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments", setup="nightly"),
-    "load": Part("nightly", without="faults bench models memtable mutants analyzer fuzzers packages programs scripts",
+    "load": Part("nightly",
+                 without="faults bench models memtable mutants analyzer fuzzers packages programs scripts kernels",
                  packages=SYSTEM, setup="nightly"),
     "bench": Part("bench", packages="quick system browser", setup="nightly"),
     "models": Part("models", packages="git", setup="nightly"),
@@ -65,5 +66,6 @@ NIGHTLY = {
     "scripts": Part("scripts", packages=SYSTEM, setup="nightly"),
     "programs": Part("programs", packages=f"{SYSTEM} go", setup="nightly"),
     "packages": Part("packages", packages=f"{SYSTEM} debootstrap nspawn", setup="nightly"),
+    "kernels": Part("kernels", packages="git ccache debootstrap kernels", setup="nightly"),
 }
 PARTS = ALL | QUICK | NIGHTLY
