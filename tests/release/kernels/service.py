@@ -117,6 +117,17 @@ def reload_a_good_and_a_bad_file(guest):
     expect(unit(guest, "MainPID"), launcher)
 
 
+def kill_the_launcher_of_a_hung_daemon(guest):
+    """Only SIGKILL ends a process in a frozen cgroup. After a mere SIGSTOP, the kernel would continue the orphan."""
+    daemon = int(guest.run(f"cat {DATA}/run/storaged.lock"))
+    guest.run(f"mkdir {GROUP}/hung; cd {GROUP}/hung; echo {daemon} > cgroup.procs; echo 1 > cgroup.freeze")
+    guest.until(f"grep -x 'frozen 1' {GROUP}/hung/cgroup.events")
+    guest.run(f"kill -KILL {unit(guest, 'MainPID')}")
+    guest.until(f"test ! -e /proc/{daemon}; systemctl is-active conuredb")
+    check_data(guest)
+    wait_for_backup(guest, "killed")
+
+
 def write_until_power_cut(guest, name):
     """The clients report each response to the host at once. grep keeps their lines from mixing."""
     guest.run("sync")  # the operator's files
@@ -235,9 +246,9 @@ def reach_the_memory_limit(guest):
 
 
 STEPS = [mount_the_volumes, install_the_previous_release, upgrade, drop_the_caches, reload_a_good_and_a_bad_file,
-         cut_the_power_under_writes, boot_without_the_data_volume, cut_the_power_and_boot_without_both_volumes,
-         mount_the_backup_volume_late, restore_onto_a_new_data_volume, back_up_to_nfs, stop_the_nfs_server,
-         reach_the_memory_limit]
+         kill_the_launcher_of_a_hung_daemon, cut_the_power_under_writes, boot_without_the_data_volume,
+         cut_the_power_and_boot_without_both_volumes, mount_the_backup_volume_late, restore_onto_a_new_data_volume,
+         back_up_to_nfs, stop_the_nfs_server, reach_the_memory_limit]
 
 if __name__ == "__main__":
     prepare("amd64")
