@@ -39,8 +39,7 @@ class Case(unittest.TestCase):
         self.node.settings["backup_dir"] = self.point / "backups"
 
     def mount(self, *words):
-        if subprocess.call(["mount", *words]):
-            self.skipTest(f"this machine cannot mount {words}")
+        output_of("mount", *words)
         self.addCleanup(unmount, words[-1])
 
     def launch(self, *words):
@@ -146,7 +145,7 @@ class Silence(Case):
         try:
             device = open("/dev/fuse", "r+b", buffering=0)
         except OSError:
-            self.skipTest("this machine has no FUSE")
+            self.skipTest("this kernel has no FUSE")
         with device:
             options = f"fd={device.fileno()},rootmode=40000,user_id=0,group_id=0"
             self.assertEqual(LIBC.mount(b"none", bytes(self.point), b"fuse", 0, options.encode()), 0)
@@ -174,6 +173,8 @@ class Silence(Case):
         self.assert_restores(self.put("after"), 2)
 
     def test_a_write_that_cannot_be_killed(self):
+        if not os.path.exists("/dev/loop-control"):
+            self.skipTest("this kernel has no loop devices")
         image = self.node.folder / "image"
         output_of("mke2fs", "-q", "-t", "ext4", "-d", self.volume, image, "64M")
         self.mount("-o", "loop", image, self.point)
