@@ -80,15 +80,23 @@ static struct archive_disk closed_disk(const struct config *config)
 
 /* ---- the writer and the spawner ---- */
 
+static struct buffer resized(struct buffer buffer, size_t length)
+{
+    buffer.length = 0;
+    (void)buffer_reserve(&buffer, length + 1);
+    buffer.length = length;
+    return buffer;
+}
+
 /* The pointers that arrive are those of storaged. */
 static int receive_step(struct channel *channel, struct archive_step *step)
 {
+    struct buffer entries = step->entries, chunk = step->chunk;
     int code = transfer(channel, POLLIN, step, sizeof(*step));
     if (code)
         return code;
-    size_t entries = step->entries.length, chunk = step->chunk.length;
-    step->entries = (struct buffer){memory_new(entries + 1), entries, entries};
-    step->chunk = (struct buffer){memory_new(chunk + 1), chunk, chunk};
+    step->entries = resized(entries, step->entries.length);
+    step->chunk = resized(chunk, step->chunk.length);
     step->end.configuration.bytes = step->configuration;
     return transfer_buffers(channel, POLLIN, step);
 }
@@ -115,8 +123,6 @@ static void serve(const struct config *config)
         result.keeps_entries = step.entries.length > 0;
         result.forgets = step.forgets;
         result.has_made_space = !refused && step.has_made_space;
-        buffer_free(&step.entries);
-        buffer_free(&step.chunk);
         if (transfer(&channel, POLLOUT, &result, sizeof(result)) || refused)
             break;
     }
