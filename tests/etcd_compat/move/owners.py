@@ -17,7 +17,7 @@ import unittest
 from support.lib.testing import run_tests
 from etcd_compat.move.command import MOVED, NODES_ARE_DOWN, UNCHANGED
 from etcd_compat.move.outcome import is_fenced
-from etcd_compat.move.stores import Stores
+from etcd_compat.move.stores import START, Stores
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 CLONE_NEWNS, USER = 0x20000, 4242
@@ -61,8 +61,8 @@ class Owners(unittest.TestCase):
         self.assertEqual(command.finish(), code, command.output())
         return command.output()
 
-    def check_move(self):
-        self.output(self.stores.move("--yes"), MOVED)  # only root can stop this etcd
+    def check_move(self, **hooks):
+        self.output(self.stores.move("--yes", **hooks), MOVED)  # only root can stop this etcd
         self.assertEqual({path.lstat().st_uid for node in self.nodes for path in node.data.rglob("*")}, {USER})
         self.assertEqual(self.stores.call(self.stores.conure, "Range", key=b"key").kvs[0].value, b"kept")
 
@@ -102,6 +102,10 @@ class Owners(unittest.TestCase):
         for flag in flags:
             self.assertIn("Permission denied", self.output(self.stores.move("--dry-run", flag), UNCHANGED))
         self.check_move()
+
+    def test_a_hook_may_set_the_owner_itself(self):
+        self.install_service()
+        self.check_move(start=f"chown -R conuredb {self.nodes[0].folder}/{{name}} && {START}")
 
     def test_the_way_back(self):
         self.create_directories()

@@ -30,6 +30,7 @@ struct node {
     const struct move_plan *plan;
     const struct source_member *member;
     const char *urls;
+    bool hooks_set_owner; /* --stop or --start runs chown, so the present owner proves nothing */
     struct ports *etcd;
 };
 
@@ -94,8 +95,9 @@ static bool is_service_account(uid_t user)
 
 /* Root writes the copy as the owner of data_dir, which proves that this user can reach and write it, and
  * run the programs. */
-static void check_owner(const struct config *config, bool exists)
+static void check_owner(const struct node *node, bool exists)
 {
+    const struct config *config = node->config;
     const char *path = config->data_dir;
     uid_t writer = exists && owner_of(".") ? owner_of(".") : geteuid();
     uid_t other = find_other_user(config, writer);
@@ -110,7 +112,7 @@ static void check_owner(const struct config *config, bool exists)
         PROBLEM("the service would look for %s in another working directory" THEN
                 "Set data_dir to an absolute path.",
                 path);
-    else if (other && is_service_account(other))
+    else if (other && is_service_account(other) && !node->hooks_set_owner)
         PROBLEM("the service could not use the data, because %s is not a directory of its "
                 "user" RUN_AS_ROOT "install -d -m 700 -o %s %s",
                 path, user_name(other), finding_word(path));
@@ -154,7 +156,7 @@ static void check_data_dir(const struct node *node)
     else if (exists && staging_has_data())
         report_data(node);
     else
-        check_owner(node->config, exists);
+        check_owner(node, exists);
 }
 
 static void check_space(const struct node *node)
@@ -277,8 +279,8 @@ static void fill_card(const struct config *config, struct dialog_card *card)
 }
 
 void node_checks_run(const struct config *config, const struct move_plan *plan,
-                     const struct source_member *member, const char *urls, struct ports *etcd,
-                     struct dialog_card *ret_card)
+                     const struct source_member *member, const char *urls, bool hooks_set_owner,
+                     struct ports *etcd, struct dialog_card *ret_card)
 {
     static const struct {
         const char *name;
@@ -298,7 +300,7 @@ void node_checks_run(const struct config *config, const struct move_plan *plan,
         {"ports", check_etcd_ports},
         {"ports", check_ports},
     };
-    const struct node node = {config, plan, member, urls, etcd};
+    const struct node node = {config, plan, member, urls, hooks_set_owner, etcd};
     for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++) {
         findings_begin(table[i].name);
         if (table[i].shared)

@@ -155,7 +155,9 @@ static int on_check(void)
     own.start = own.stop;
     own.start.flag = "--start";
     own.start.command = next_text(own.stop.command);
-    node_checks_run(own.config, &own.plan, member, next_text(own.start.command), &own.etcd, &card);
+    bool sets_owner = strstr(own.stop.command, "chown") || strstr(own.start.command, "chown");
+    node_checks_run(own.config, &own.plan, member, next_text(own.start.command), sets_owner,
+                    &own.etcd, &card);
     if (own.plan.has_standbys)
         reach_open(own.config);
     buffer_append(&own.reply, &card, sizeof(card));
