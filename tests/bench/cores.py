@@ -1,7 +1,7 @@
 """Gives servers the processors of a larger machine. Owner: tests/bench.
 
-A core is a tenth of a real one, so that eight of them fit beside the load generator. This needs root and cgroups of
-version 1. Disk and network are not slowed down.
+By default a core is a tenth of a real one, so that eight of them fit beside the load generator. This needs root and
+cgroups of version 1. Disk and network are not slowed down.
 """
 import contextlib
 import os
@@ -20,7 +20,7 @@ def threads(server):
 
 
 @contextlib.contextmanager
-def limited(servers, cores):
+def limited(servers, cores, period_us=PERIOD_US):
     """The processes of each server share `cores`. As on a real machine, a thread of ConureDB can use only one of them.
     The other servers start threads later, which would have to share the core of an older one. So theirs can use all."""
     groups = []
@@ -28,7 +28,7 @@ def limited(servers, cores):
     def limit(name, share):
         os.mkdir(os.path.join(CGROUPS, name))
         groups.append(name)
-        write(name, "cpu.cfs_period_us", PERIOD_US)
+        write(name, "cpu.cfs_period_us", period_us)
         write(name, "cpu.cfs_quota_us", CORE_US * share)
 
     try:

@@ -12,6 +12,7 @@ Run = Row = dict[str, Any]
 
 SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
           "small": {"nodes": 1, "tls": False, "objects": 5_000},
+          "large": {"nodes": 1, "tls": False, "objects": 5_000},
           "cold": {"nodes": 1, "tls": False, "objects": 200_000},
           "quiet": {"nodes": 3, "tls": True, "objects": 2_000},
           "files": {"nodes": 1, "tls": False, "objects": 50_000},
@@ -22,7 +23,24 @@ VALUE_BYTES = (100, 1_000, 2_100, 5_000, 20_000)  # in the setup files
 DATA_BYTES = 30_000_000  # limits the number of its larger objects
 SHORT_HISTORY = "64KiB"  # of its store "short", a second ConureDB
 LEAST = {"rounds": 5, "seconds": 2, "cold_rounds": 3, "cold_seconds": 15, "warm_seconds": 5, "quiet_seconds": 10}
+LARGE = {"large_rounds": 3, "large_seconds": 1}
 UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb")  # options that a published run does not have
+
+
+class Machine(NamedTuple):
+    """The conditions of a turn in the setup large."""
+    cores: int  # imitated ones; 0 is the real machine
+    connections: int
+
+    def __str__(self) -> str:
+        cores = f"{self.cores} cores, " if self.cores else ""
+        return f"{cores}{self.connections} connection{'s' * (self.connections > 1)}"
+
+
+REAL = (Machine(0, 8), Machine(0, 1))
+IMITATED = (Machine(4, 8), Machine(8, 8), Machine(8, 1))
+SLOWDOWN = 16  # imitated cores in a real one; the client needs up to three times the CPU time of the store
+ALONE = ", one client"  # ends the name of a workload that more cores or connections cannot help
 
 
 class Spread(NamedTuple):
@@ -44,6 +62,16 @@ def ratios(row: Row, peer: str = "etcd", figure: str = "per_second") -> list[flo
     """ConureDB's figure divided by the peer's, in each round."""
     ours, theirs = (row["stores"][store][figure] for store in ("conure", peer))
     return [a / b for a, b in zip(ours, theirs)]
+
+
+def catch_up(row: Row) -> list[float]:
+    """The cores with which a perfectly scaling etcd is as fast as ConureDB's busiest thread, in each round."""
+    return [a / b for a, b in zip(row["stores"]["etcd"]["cpu_us"], row["stores"]["conure"]["thread_us"])]
+
+
+def predicted(row: Row, cores: int) -> list[float]:
+    """The ratios of throughput on so many cores. Either that thread limits ConureDB, or all cores together do."""
+    return [min(even / cores, 1 / cost) for even, cost in zip(catch_up(row), ratios(row, figure="cpu_us"))]
 
 
 def errors(row: Row) -> Iterator[str]:

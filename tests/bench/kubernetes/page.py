@@ -83,6 +83,42 @@ def files_table(rows: list[Row]) -> str:
     return table("Sizes in MB, and as a multiple of etcd's:", head, [*map(line, rows)])
 
 
+def large_rows(run: Run, machine: method.Machine) -> dict[str, Row]:
+    return {row["workload"].split(";")[0]: row for row in rows_of(run, "large")
+            if row["workload"].endswith(f"; {machine}")}
+
+
+def large_tables(run: Run) -> dict[str, str]:
+    rows = {machine: large_rows(run, machine) for machine in method.REAL + method.IMITATED}
+    eight, one = (rows[machine] for machine in method.REAL)
+
+    def thread(row: Row) -> str:
+        return f"{number(median(row, 'conure', 'thread_us'))} {statistics.mode(row['stores']['conure']['busiest'])}"
+
+    def limit(row: Row) -> list[str]:
+        return [thread(row), number(median(row, "etcd", "cpu_us")), cell(method.catch_up(row)).replace(" ", "<br>")]
+
+    def check(name: str, machine: method.Machine) -> list[str]:
+        expected = method.predicted(rows[machine._replace(cores=0)][name], machine.cores)
+        return ["**" + cell(method.ratios(rows[machine][name])).replace(" ", "**<br>"),
+                number(statistics.median(expected))]
+    limits = ["busiest thread, µs", "etcd, µs", "cores to catch up"]
+    used = [100 * median(row, "etcd", "used_cores") / machine.cores
+            for machine in method.IMITATED for row in rows[machine].values()]
+    return {
+        "threads": table("CPU time per request, measured without quotas:", ["workload", *(
+            text for machine in method.REAL for text in (f"{machine}: {limits[0]}", *limits[1:]))],
+            [[name, *limit(eight[name]), *limit(one[name])] for name in eight]),
+        "imitated": table("ConureDB's throughput divided by etcd's. Below 1, etcd is faster:", ["workload", *(
+            text for machine in method.IMITATED for text in (f"{machine}: imitated", "predicted"))],
+            [[name, *(text for machine in method.IMITATED for text in check(name, machine))] for name in eight])
+        + (f"\n\netcd used {cell(used)} percent of its quota." if used else ""),
+        "alone": table("Latency in ms and CPU time per request, measured without quotas:", [
+            "request", "ConureDB, median", "etcd, median", "ConureDB, p99", "etcd, p99", *limits],
+            [[name.removesuffix(method.ALONE), *cells(row, "p50_ms"), *cells(row, "p99_ms"), *limit(row)]
+             for name, row in one.items() if name not in eight])}
+
+
 def losses(run: Run) -> Iterator[list[str]]:
     warm = [(row, name, f"{row['workload']} ({title(row)}): {text}") for row in rows_of(run, *WARM) for name, text in (
         ("per_second", "requests per second"), ("p99_ms", "p99, ms"), ("cpu_us", "CPU time per request, µs"))]

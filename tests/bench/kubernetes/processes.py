@@ -1,4 +1,5 @@
 """The processes of the benchmark: the stores, the client, and the resources that they use."""
+import contextlib
 import json
 import os
 import pathlib
@@ -35,6 +36,24 @@ def cpu_s(pids: list[int]) -> float:
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
+def clocks(pids: dict[int, str]) -> dict[tuple[str, str], float]:
+    """The CPU seconds of each program, as (name, ""), and of each of its threads, as (name, thread)."""
+    found = {(name, ""): cpu_s([pid for pid in pids if pids[pid] == name]) for name in pids.values()}
+    for pid, name in pids.items():
+        for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+                found[name, thread.name] = int((thread / "schedstat").read_text().split()[0]) / 1e9
+    return found
+
+
+def stages(before: dict[tuple[str, str], float], after: dict[tuple[str, str], float], requests: int) -> Figures:
+    """The CPU time per request of each program and of the busiest thread, from two readings of the clocks."""
+    used = [((seconds - before.get((name, thread), 0)) * 1e6 / requests, name.removeprefix("conure-"), thread)
+            for (name, thread), seconds in after.items()]
+    thread_us, busiest = max(((us, name) for us, name, thread in used if thread), default=(0, ""))
+    return {f"{name}_us": us for us, name, thread in used if not thread} | {"thread_us": thread_us, "busiest": busiest}
+
+
 def available_mib() -> float:
     return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) / 1024
 
@@ -53,9 +72,13 @@ def warm(store: Cluster) -> None:
 
 
 def wait_until_written(store: Cluster) -> None:
-    """ConureDB writes its last changes to the tree some seconds later, which would be in another store's turn."""
-    for node in store.nodes:
-        if isinstance(node, Node):  # older releases know the metric only by this name
+    """ConureDB writes its last changes to the tree some seconds later, which would be in another store's turn.
+    After a change of roles, it writes them at once."""
+    if isinstance(first := store.nodes[0], Node):
+        with contextlib.suppress(OSError):  # older releases have no roles
+            first.v3("auth/role/add", name="checkpoint")
+            first.v3("auth/role/delete", role="checkpoint")
+        for node in store.nodes:  # they know the metric only by this name
             node.wait_until("a checkpoint", lambda: node.figures()["conure_store_dirty_bytes"] == 0)
 
 
@@ -162,6 +185,7 @@ class Client:
     def observe(self, store: Cluster, command: Figures) -> Figures:
         pids = list(store.pids())
         store_s, client_s = cpu_s(pids), cpu_s([self.child.pid]) if self.child else 0
+        before = clocks(store.pids())
         self.send(command)
         samples = [store.memory_kib()]
         while not select.select([self.child.stdout], [], [], SAMPLE_S)[0]:
@@ -173,6 +197,8 @@ class Client:
         figures = self.receive()
         if list(store.pids()) != pids:
             raise RuntimeError("a process of the store has ended")
+        if command["do"] == "measure" and isinstance(store.nodes[0], Node) and "error" not in figures:
+            figures |= stages(before, clocks(store.pids()), figures["operations"])
         resident, anonymous = map(max, zip(store.memory_kib(), *samples))
         return figures | {"cpu_s": cpu_s(pids) - store_s, "client_cpu_s": cpu_s([self.child.pid]) - client_s,
                           "rss_mib": resident / 1024, "anonymous_mib": anonymous / 1024}

@@ -7,11 +7,13 @@ import method
 from method import Row, Run
 
 COLUMNS = {"ready_s": "ready after {} s", "listed_s": "listed after {} s", "per_second": "{}/s", "p99_ms": "p99 {} ms",
-           "max_ms": "longest {} ms"}
+           "p50_ms": "median {} ms", "max_ms": "longest {} ms"}
 COSTS = {"cpu_us": "CPU {} µs", "anonymous_mib": "anonymous {} MiB", "read_mb": "read {} MB",
          "cpu_percent": "CPU {}%", "wakeups": "{} wake-ups/s", "pss_mib": "PSS {} MiB", "daily_gb": "writes {} GB/day",
          "flushes": "{} flushes/s", "data_mb": "data {} MB", "size_mb": "file {} MB",
-         "file_mb": "with preallocation {} MB"}
+         "file_mb": "with preallocation {} MB", "storaged_us": "storaged {} µs", "etcdd_us": "etcdd {} µs",
+         "used_cores": "{} cores used", "thread_us": "busiest thread {} µs"}
+COMPARED = {"cpu_us": "CPU", "storaged_us": "storaged", "etcdd_us": "etcdd", "p99_ms": "p99", "anonymous_mib": "memory"}
 
 
 def number(value: float) -> str:
@@ -37,7 +39,8 @@ def outcome(figures: Row) -> str:
         share = figures["steps"][-1]["client_share"]
         return f"{figures['size']} nodes" + "; the client used more CPU time than the store" * (share > 0.5)
     return ", ".join([text.format(cell(figures[name])) for name, text in COLUMNS.items() if name in figures] + [
-        text.format(number(statistics.median(figures[name]))) for name, text in COSTS.items() if name in figures])
+        text.format(number(statistics.median(figures[name]))) for name, text in COSTS.items() if name in figures] + [
+        f"in {name}" for name in statistics.multimode(figures.get("busiest", []))])
 
 
 def lines(row: Row) -> str:
@@ -51,5 +54,6 @@ def comparison(run: Run, peer: str) -> Iterator[str]:
         if all("per_second" in row["stores"].get(store, {}) for store in ("conure", peer)):
             median, _, high = method.spread(ratios := method.ratios(row, peer))
             verdict = "SLOWER in every round" if high < 1 else "slower in most rounds" if median < 1 else ""
-            cpu = f"CPU {cell(method.ratios(row, peer, 'cpu_us'))}" if "cpu_us" in row["stores"][peer] else ""
-            yield f"    {row['setup']:9}{row['workload']:28}{cell(ratios):22}{cpu:26}{verdict}".rstrip()
+            costs = "".join(f"{text} {cell(method.ratios(row, peer, name)):18}" for name, text in COMPARED.items()
+                            if all(row["stores"][peer].get(name, [0])))
+            yield f"    {row['setup']:9}{row['workload']:51}{cell(ratios):18}{costs}{verdict}".rstrip()

@@ -3,7 +3,7 @@
 
 Each run replaces INTO/kubernetes.json, which has every round. With --publish, it also writes the performance page.
 The exit code is 1 if a round has failed.
-Needs golang-go and golang-etcd-server-dev, and root for the setups "cold" and "quiet".
+Needs golang-go and golang-etcd-server-dev, and root for the setups "cold" and "quiet", and for "large" with etcd.
 """
 import argparse
 import contextlib
@@ -15,7 +15,7 @@ import re
 import sys
 import tempfile
 import time
-from typing import Any, Callable, Iterable, Iterator
+from typing import Any, Callable, Iterable, Iterator, Optional
 
 import cold
 import footprint
@@ -23,6 +23,7 @@ import method
 import page
 import processes
 import report
+from bench import cores
 from support.lib.cluster import Cluster
 from support.lib.node import output_of
 from method import Row, Run
@@ -59,6 +60,8 @@ class Rounds:
             say(f"{workload}: {store} has failed: {figures['error']}")
         for name in filter(figures.__contains__, report.COLUMNS | report.COSTS):
             columns.setdefault(name, []).append(float(f"{figures[name]:.4g}"))
+        if "busiest" in figures:
+            columns.setdefault("busiest", []).append(figures["busiest"])
 
     def take_turns(self, stores: list[Cluster], measure: Callable[[Cluster], dict[str, Figures]]) -> None:
         """`measure` returns the figures of one or more workloads. A store that has failed gets no further turn."""
@@ -87,9 +90,10 @@ class Benchmark:
 
     @contextlib.contextmanager
     def running(self, name: str, setup: Figures, *more: str) -> Iterator[Cluster]:
-        """ConureDB's flags only let it hold the data."""
+        """ConureDB's flags only let it hold the data, or are its defaults on a large machine."""
         history = [f"--history={2 * self.options.history_mb + 2048}MiB"] if self.overwrites else []
-        flags = {"etcd": ETCD_FLAGS, "ceiling": [str(setup["objects"])]}.get(name, history)
+        front_ends = ["--etcd-processes=4"] if setup["setup"] == "large" else []
+        flags = {"etcd": ETCD_FLAGS, "ceiling": [str(setup["objects"])]}.get(name, history + front_ends)
         build = self.options.previous if name == "previous" else self.options.build
         store = processes.make_store(name, setup["nodes"], self.programs.get(name), build, *flags, *more,
                                      parent=self.folder, pki=self.pki if setup["tls"] else None)
@@ -102,25 +106,32 @@ class Benchmark:
             for node in store.nodes:
                 node.kill()  # after SIGTERM, etcd's leader would look for a successor
 
-    def measure(self, store: Cluster, contents: Figures, workload: str) -> Figures:
+    def measure(self, store: Cluster, contents: Figures, workload: str,
+                machine: Optional[method.Machine] = None) -> Figures:
         if "error" in contents:
             return {"error": f"filling: {contents['error']}"}
         processes.warm(store)
-        for seconds in 0, self.options.seconds:  # the first request of each client warms up the new processes
-            figures = self.client.run(store, "measure", workload=workload, seconds=seconds,
-                                      patience=self.options.patience, **contents)
+        imitated, connections = machine or (0, 1)
+        duration = self.options.large_seconds if machine else self.options.seconds
+        for seconds, quota in (0, 0), (duration, imitated):  # the first request of each client warms up the processes
+            with cores.limited([store], quota, cores.CORE_US * method.SLOWDOWN):
+                figures = self.client.run(store, "measure", workload=workload, seconds=seconds,
+                                          connections=connections, patience=self.options.patience, **contents)
             if "error" in figures:
                 return figures
-        return figures | {"cpu_us": figures["cpu_s"] * 1e6 / figures["operations"]}
+        figures["cpu_us"] = figures["cpu_s"] * 1e6 / figures["operations"]
+        if imitated:
+            figures["used_cores"] = figures["cpu_us"] * figures["per_second"] * method.SLOWDOWN / 1e6
+        return figures
 
     @contextlib.contextmanager
-    def filled(self, names: list[str], setup: Figures) -> Iterator[dict[Cluster, Figures]]:
+    def filled(self, names: list[str], setup: Figures, fill: str = "fill") -> Iterator[dict[Cluster, Figures]]:
         """New stores, and what each contains."""
         with contextlib.ExitStack() as stack:
             contents, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites}
             for name in names:
                 store = stack.enter_context(self.running(name, setup))
-                revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, "fill", **sizes)
+                revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, fill, **sizes)
                 contents[store] = sizes | revisions
             for store in (each for each in contents if "error" not in contents[each]):
                 processes.wait_until_written(store)
@@ -131,7 +142,8 @@ class Benchmark:
         names = [name for name in self.options.stores + ["previous"] * bool(self.options.previous)
                  if name != "ceiling" or (setup["nodes"] == 1 and not self.overwrites)]
         left_out = method.NOT_IN_SMALL if setup["setup"] == "small" and not self.options.only else ()
-        workloads = [(each["name"], each["tags"], Rounds()) for each in self.workloads if each["name"] not in left_out]
+        workloads = [(each["name"], each["tags"], Rounds()) for each in self.workloads
+                     if each["name"] not in left_out and each["tags"] != "large"]
         for number in range(self.options.rounds):
             with self.filled(method.order(names, number), setup) as contents:
                 say(f"round {number + 1}")
@@ -139,6 +151,27 @@ class Benchmark:
                     rounds.take_turns([each for each in contents if each.name != "ceiling" or "contended" not in tags],
                                       lambda store: {name: self.measure(store, contents[store], name)})
         for *_, rounds in workloads:
+            yield from rounds.rows()
+
+    def on_machines(self, store: Cluster, contents: Figures, workload: str) -> dict[str, Figures]:
+        machines = method.IMITATED * ("etcd" in self.databases and store.name != "previous") + method.REAL
+        found = {}
+        for machine in [method.Machine(0, 1)] if workload.endswith(method.ALONE) else machines:
+            found[f"{workload}; {machine}"] = figures = self.measure(store, contents, workload, machine)
+            if "error" in figures:
+                break
+            processes.wait_until_written(store)
+        return found
+
+    def large(self, setup: Figures) -> Iterator[Row]:
+        names = self.databases + ["previous"] * bool(self.options.previous)
+        workloads = {each["name"]: Rounds() for each in self.workloads if "large" in each["tags"]}
+        for number in range(self.options.large_rounds):
+            with self.filled(method.order(names, number), setup, "fill large") as contents:
+                say(f"round {number + 1}")
+                for name, rounds in workloads.items():
+                    rounds.take_turns([*contents], lambda store: self.on_machines(store, contents[store], name))
+        for rounds in workloads.values():
             yield from rounds.rows()
 
     def after_reboot(self, store: Cluster, objects: int) -> dict[str, Figures]:
@@ -239,7 +272,8 @@ class Benchmark:
         for name in options.setups:
             setup = {"setup": name} | method.SETUPS[name] | {key: to for key, to in changes.items() if to is not None}
             say(f"{name}: {page.title(setup)}")
-            special = {"cold": self.reboots, "quiet": self.quiet, "files": self.files, "mixed": self.mixed}
+            special = {"cold": self.reboots, "quiet": self.quiet, "files": self.files, "mixed": self.mixed,
+                       "large": self.large}
             with contextlib.closing(special.get(name, self.closed_loop)(setup)) as rows:
                 yield from (setup | row for row in rows)
 
@@ -264,6 +298,8 @@ def parse() -> argparse.Namespace:
     add("--only", default="", help="the workloads whose names contain this text")
     add("--rounds", type=int, help="(%(default)s)")
     add("--seconds", type=float, help="for each workload, store and round (%(default)s)")
+    add("--large-rounds", type=int, help="instead of --rounds in the setup large (%(default)s)")
+    add("--large-seconds", type=float, help="instead of --seconds there (%(default)s)")
     add("--cold-rounds", type=int, help="instead of --rounds in the setup cold (%(default)s)")
     add("--cold-seconds", type=float, help="the least time under load after a cold start (%(default)s)")
     add("--warm-seconds", type=float, help="for the same load with a warm page cache (%(default)s)")
@@ -272,15 +308,15 @@ def parse() -> argparse.Namespace:
     add("--cluster", nargs=3, type=int, default=[250, 4000, 256000], metavar=("LEAST", "FIRST", "MOST"),
         help="simulated nodes in the search of the setup mixed (250 4000 256000)")
     add("--step-seconds", type=float, default=8, help="for each size in that search (8)")
-    parser.set_defaults(**method.LEAST)
+    parser.set_defaults(**method.LEAST, **method.LARGE)
     options = parser.parse_args()
     if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, options.quiet_seconds,
-           options.cold_rounds, *options.cluster) <= 0:
+           options.cold_rounds, options.large_rounds, *options.cluster) <= 0:
         parser.error("rounds, durations and --cluster must be positive")
     if options.objects is not None and options.objects < 10:
         parser.error("--objects must be at least 10")
-    if {"cold", "files"} & set(options.setups) and options.nodes == 3:
-        parser.error("the setups cold and files have one node: choose other --setups")
+    if {"cold", "files", "large"} & set(options.setups) and options.nodes == 3:
+        parser.error("the setups cold, files and large have one node: choose other --setups")
     if options.publish and (departures := list(method.departures(vars(options)))):
         parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options
@@ -328,9 +364,11 @@ def main() -> int:
     run = json.loads(options.results.read_text()) if options.results else measure(options)
     for peer in ("etcd", "ceiling", "previous"):
         if lines := list(report.comparison(run, peer)):
-            print(f"\nThroughput and CPU time per request, divided by those of {peer} {run['about'].get(peer, '')}",
-                  *lines, sep="\n")
+            print(f"\nThroughput, CPU time per request, p99 and peak anonymous memory, divided by those of {peer} "
+                  + run["about"].get(peer, ""), *lines, sep="\n")
     problems = [error for row in run["rows"] for error in method.errors(row)]
+    if page.rows_of(run, "large") and not problems and {*page.STORES} <= {*run["about"]["options"]["stores"]}:
+        print("", *(text.replace("<br>", " ") for text in page.large_tables(run).values()), sep="\n\n")
     if options.publish:
         problems = page.publish(run, ROOT)
         print("\nThe page is unchanged:" if problems else f"\nWrote {page.PAGE} {page.CHART} {page.README} {page.DATA}")

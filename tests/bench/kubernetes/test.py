@@ -34,6 +34,11 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     assert [len(each["per_second"]) for each in row["stores"].values()] == [3, 3, 3], row
     rows = run("--setups cluster --tls off --history-mb 3")
     assert len(rows) == 16 and all(row["stores"]["conure"]["cpu_us"][0] > 0 for row in rows), rows
+    rows = run("--setups large --large-rounds 1 --large-seconds 0.05")
+    assert len(rows) == 19, rows
+    for each in (row["stores"]["conure"] for row in rows):
+        assert min(each["storaged_us"] + each["etcdd_us"]) > 0 and each["p50_ms"] <= each["p99_ms"], each
+        assert each["thread_us"] < each["cpu_us"] and len(each["busiest"]) == 1, each
     mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")
     assert all(step["events"] == 3 * step["writes"] > 0 for step in mixed["stores"]["conure"]["steps"]
                if "overload" not in step), mixed
@@ -92,6 +97,10 @@ def test_failures(build: str, folder: pathlib.Path) -> None:
         fetch(f"{store.urls[0]}/v3/kv/put", body.encode())
         for workload in ("paged list", "one namespace", "unpaged list"):
             assert "another value" in error(workload), workload
+        for number in range(8):
+            store.nodes[0].v3("kv/put", key=b"/large/%d" % number, value=bytes(500_000))
+        for workload in ("100 gets in a transaction", "get 500 KB"):
+            assert "another value" in error(workload, objects=100), workload
 
 
 if __name__ == "__main__":

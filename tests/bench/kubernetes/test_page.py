@@ -11,6 +11,7 @@ import xml.etree.ElementTree
 
 import method
 import page
+import processes
 import report
 from run import ROOT, Benchmark
 
@@ -25,6 +26,15 @@ def row(setup, workload, ours, theirs=(100, 200, 100, 100, 100)):
 def file_row(workload, **sizes):
     stores = {store: {"data_mb": [3], "size_mb": [size]} for store, size in sizes.items()}
     return {"setup": "files", **method.SETUPS["files"], "workload": workload, "stores": stores}
+
+
+def large_rows():
+    for workload, machine in [("put, one client", method.REAL[1]),
+                              *(("get", each) for each in method.REAL + method.IMITATED)]:
+        each = row("large", f"{workload}; {machine}", [50 * machine.connections] * 5, [100] * 5)
+        each["stores"]["conure"] |= {"cpu_us": [10] * 5, "thread_us": [2 if machine.connections > 1 else 5] * 5,
+                                     "busiest": ["raftd", *["etcdd"] * 4]}
+        yield each
 
 
 def made_up():
@@ -66,11 +76,28 @@ class Statistics(unittest.TestCase):
                                            "c": {"per_second": [3], "error": "late"}})
 
     def test_comparison_with_another_build(self):
-        stores = {"conure": {"per_second": [8, 9], "cpu_us": [30, 20]},
-                  "previous": {"per_second": [10, 10], "cpu_us": [20, 20]}}
+        stores = {"conure": {"per_second": [8, 9], "cpu_us": [30, 20], "etcdd_us": [4, 4]},
+                  "previous": {"per_second": [10, 10], "cpu_us": [20, 20], "etcdd_us": [8, 8]}}
         line, = report.comparison({"rows": [{"setup": "small", "workload": "get", "stores": stores}]}, "previous")
         self.assertEqual(" ".join(line.split()),
-                         "small get 0.85 (0.80–0.90) CPU 1.25 (1.00–1.50) SLOWER in every round")
+                         "small get 0.85 (0.80–0.90) CPU 1.25 (1.00–1.50) etcdd 0.50 (0.50–0.50) "
+                         "SLOWER in every round")
+
+    def test_busiest_thread(self):
+        """It need not be in the busiest program, nor have existed at the start."""
+        before = {("conure-etcdd", ""): 10, ("conure-etcdd", "1"): 9, ("conure-storaged", ""): 0}
+        after = {("conure-etcdd", ""): 14, ("conure-etcdd", "1"): 11, ("conure-etcdd", "2"): 2,
+                 ("conure-storaged", ""): 3.5, ("conure-storaged", "3"): 3}
+        self.assertEqual(processes.stages(before, after, 100_000),
+                         {"etcdd_us": 40, "storaged_us": 35, "thread_us": 30, "busiest": "storaged"})
+
+    def test_large_machines(self):
+        """All cores limit the first prediction, and one thread limits the others."""
+        tables = page.large_tables({"rows": [*large_rows()]})
+        self.assertIn("| get | 2.00 etcdd | 30.0 | 15.0<br>(15.0–15.0) | 5.00 etcdd | 30.0 | 6.00<", tables["threads"])
+        self.assertIn("| get | **4.00**<br>(4.00–4.00) | 3.00 | **4.00**<br>(4.00–4.00) | 1.88 "
+                      "| **0.50**<br>(0.50–0.50) | 0.75 |", tables["imitated"])
+        self.assertIn("| put | 2.00<br>(2.00–2.00) | 30.0<br>", tables["alone"])
 
 
 class Writer(unittest.TestCase):

@@ -29,6 +29,7 @@ type command struct {
 	Started       float64 // when the store's process started, in seconds since 1970
 	Workload      string
 	Nodes         int // of the simulated cluster
+	Connections   int // to each endpoint; 0 means 1
 	Bytes         int // of each value
 	contents
 }
@@ -36,12 +37,13 @@ type command struct {
 type result map[string]any
 
 var commands = map[string]func(command) (result, error){
-	"workloads": listWorkloads,
-	"fill":      fill,
-	"measure":   measure,
-	"mixed":     mixed,
-	"scatter":   scatter,
-	"beside":    beside,
+	"workloads":  listWorkloads,
+	"fill":       fill,
+	"fill large": fillLarge,
+	"measure":    measure,
+	"mixed":      mixed,
+	"scatter":    scatter,
+	"beside":     beside,
 }
 
 // errWrong marks a wrong response, as opposed to a late or a missing one.
