@@ -9,6 +9,8 @@ from support.lib.cluster import Cluster
 from processes import Figures
 
 READS, BYTES = 3000, 125_000_000  # per second
+# Linux reports freed pages to a hypervisor in passes, 2 s apart. These can stall every sync, which a reboot would not.
+SETTLE_S = 8
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 
 
@@ -49,6 +51,7 @@ def start(store: Cluster, prefix: list[str]) -> Figures:
     """Starts the only node, which has been stopped."""
     node, = store.nodes
     evict(store)
+    time.sleep(SETTLE_S)
     node.prefix, started = prefix, time.time()
     node.start()
     return {"started": started, "ready_s": time.time() - started}
