@@ -99,7 +99,8 @@ enum bus_call_outcome { BUS_DOWN = 1, BUS_FULL };
  * returns BUS_DOWN or BUS_FULL (LIMIT_BUS_CALLS_MAX), nothing was sent.
  *
  * A large body is usually not copied: the bus takes its memory, and `body` is empty afterwards. A
- * caller that needs the body later passes a buffer with the capacity 0, which does not own it. */
+ * caller that needs the body later passes a buffer with the capacity 0, which does not own it.
+ * Within a node, a large body may leave at once, instead of at the end of the turn. */
 int bus_call(struct bus_client *client, uint16_t type, struct buffer *body, uint64_t deadline_ms,
              bus_reply_fn *fn, void *context);
 /* Ends a call with a reply that has arrived on another way than this connection. `correlation` is that

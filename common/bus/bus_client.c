@@ -71,6 +71,7 @@ struct bus_client {
     struct bus_stream *stream; /* NULL in CLIENT_DOWN */
     enum client_state state;
     uint64_t epoch;
+    bool is_local; /* the frame of WELCOME */
     uint64_t correlation_last;
     uint64_t hello_correlation;
     bool is_hello_answered; /* with REFUSED, or a WELCOME that was not accepted */
@@ -88,6 +89,7 @@ static void client_send(struct bus_client *client, uint16_t type, uint64_t corre
         .epoch = type == FRAME_TYPE_HELLO ? 0 : client->epoch,
         .body = body ? body->bytes : NULL,
         .body_bytes = body ? (uint32_t)body->length : 0,
+        .is_local = type != FRAME_TYPE_HELLO && client->is_local,
     };
     bus_stream_send(client->stream, &frame, body);
 }
@@ -238,6 +240,7 @@ static void client_on_welcome(struct bus_client *client, const struct frame *fra
         return;
     loop_timer_cancel(client->options.loop, &client->hello_timer);
     client->epoch = epoch;
+    client->is_local = frame->is_local;
     client->state = CLIENT_UP;
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client->has_tried_all = false;

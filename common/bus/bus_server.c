@@ -22,6 +22,7 @@ struct link {
     struct bus_server *server;
     struct bus_stream *stream;
     bool is_greeted;
+    bool is_local;                         /* its frames */
     uint32_t peer;                         /* set by on_hello */
     uint64_t name;                         /* bus_server_name_client */
     const struct bus_converter *converter; /* NULL: none */
@@ -70,6 +71,7 @@ void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body
         .epoch = route->server->options.epoch,
         .body = bytes.at,
         .body_bytes = (uint32_t)bytes.left,
+        .is_local = link->is_local,
     };
     bus_stream_send(link->stream, &frame, space.bytes ? NULL : body);
     free(space.bytes);
@@ -162,6 +164,7 @@ static void link_on_hello(struct link *link, struct bus_request *request)
     server->greeting = link;
     link->name = 0;
     link->converter = NULL;
+    link->is_local = false;
     link->deferred_route = (struct bus_route){0};
     struct wire_reader body = request->body;
     int code =
@@ -175,6 +178,7 @@ static void link_on_hello(struct link *link, struct bus_request *request)
         bus_refuse(&request->route, BUS_STATUS_BAD_REQUEST, error.text);
     } else {
         link->is_greeted = true;
+        link->is_local = !link->converter && bus_stream_peer_pid(link->stream);
         loop_timer_cancel(server->options.loop, &link->greeting_timer);
         bus_stream_trust(link->stream);
         bus_reply(&request->route, FRAME_TYPE_WELCOME, &welcome);

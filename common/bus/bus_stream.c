@@ -18,9 +18,11 @@
 /* Enough for the records of a turn. Larger frames get as much as they need. */
 #define RECEIVE_BYTES (64u << 10)
 #define COPIED_BYTES_MAX (64u << 10) /* a larger body is sent from its own buffer */
-/* What is written without nng's threads, which would cost two more wake-ups. It has space for a chunk of
- * a scan or a watch, and fits into the buffer of a Unix socket under the default of net.core.wmem_max. */
+/* What is written without nng's threads, which would cost two more wake-ups. Over TCP, they copy the
+ * entries for several followers in parallel. A Unix socket gets space for a whole batch, if
+ * net.core.wmem_max allows it; the kernel doubles the size. */
 #define QUICK_BYTES_MAX (320u << 10)
+#define SOCKET_BYTES LIMIT_BATCH_BYTES_SOFT
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */
 /* What is encrypted in one turn of the loop, so that a large frame does not delay heartbeats. */
 #define ENCRYPTED_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT)
@@ -142,6 +144,7 @@ struct bus_stream {
     bool is_peer_gone;    /* the peer has disconnected, but its last frames may still be unread */
     bool is_draining; /* a receive failed; the next one returns the remaining bytes or fails, too */
     bool has_received; /* has received at least once */
+    bool is_ipc;       /* known together with socket_fd */
 };
 
 struct outcome {
@@ -348,7 +351,7 @@ static void stream_write(struct bus_stream *stream)
         frames_clear(&stream->queued);
         stream->sent = 0;
     }
-    if (frames_bytes(sending) - stream->sent <= QUICK_BYTES_MAX) {
+    if (frames_bytes(sending) - stream->sent <= QUICK_BYTES_MAX || stream->is_ipc) {
         stream_send_rest(stream, stream->quick_send);
         struct outcome outcome = aio_end_now(stream, &stream->quick_send);
         if (outcome.code != NNG_ECANCELED) {
@@ -410,8 +413,9 @@ static void stream_watch_socket(struct bus_stream *stream)
         return;
     (void)loop_watch(stream->options.loop, stream->socket_fd, EPOLLIN, stream_on_socket, stream,
                      &stream->socket);
-    if (bus_stream_peer_pid(stream)) /* TCP adjusts its buffer by itself */
-        (void)setsockopt(stream->socket_fd, SOL_SOCKET, SO_SNDBUF, &(int){QUICK_BYTES_MAX},
+    stream->is_ipc = bus_stream_peer_pid(stream) != 0;
+    if (stream->is_ipc) /* TCP adjusts its buffer by itself */
+        (void)setsockopt(stream->socket_fd, SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES},
                          sizeof(int));
 }
 
@@ -523,6 +527,22 @@ static struct buffer *stream_queue_end(struct bus_stream *stream)
     return queued->rest.length ? &queued->rest : &queued->first;
 }
 
+/* A body that leaves at once is still in the processor's cache, and so is its memory for the next one. */
+static void queue_without_copy(struct bus_stream *stream, struct buffer *body, bool at_once)
+{
+    struct buffer empty = stream->queued.rest;
+    stream->queued.rest = *body;
+    *body = empty;
+    if (at_once)
+        stream_flush(stream);
+    if (stream_unwritten_bytes(stream) || !transfer_is_idle(&stream->send))
+        return;
+    frames_clear(&stream->sending);
+    stream->sent = 0;
+    *body = stream->sending.rest;
+    stream->sending.rest = empty;
+}
+
 void bus_stream_send(struct bus_stream *stream, const struct frame *frame, struct buffer *body)
 {
     if (stream->has_ended || stream->is_peer_gone)
@@ -530,14 +550,11 @@ void bus_stream_send(struct bus_stream *stream, const struct frame *frame, struc
     struct buffer *into = stream_queue_end(stream);
     frame_encode_header(frame, buffer_reserve(into, FRAME_HEADER_BYTES));
     into->length += FRAME_HEADER_BYTES;
-    bool is_owned = body && body->capacity > 0;
-    if (is_owned && frame->body_bytes > COPIED_BYTES_MAX && into == &stream->queued.first) {
-        struct buffer empty = stream->queued.rest;
-        stream->queued.rest = *body;
-        *body = empty;
-    } else {
+    bool is_large = frame->body_bytes > COPIED_BYTES_MAX;
+    if (is_large && body && body->capacity > 0 && into == &stream->queued.first)
+        queue_without_copy(stream, body, frame->is_local);
+    else
         buffer_append(into, frame->body, frame->body_bytes);
-    }
     loop_before_wait(stream->options.loop, &stream->flush, stream_flush, stream);
 }
 

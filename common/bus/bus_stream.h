@@ -4,13 +4,14 @@
  * nng runs on its own threads. Its callbacks only mark a transfer as finished and wake the loop
  * through an eventfd; everything else runs on the loop thread. Frames are collected during a turn
  * of the loop and sent with one write at its end. Frames that are queued during a write are sent
- * with the next one. The first large body of a write is not copied.
+ * with the next one. The first large body of a write is not copied, and a local one (frame.h) does not
+ * wait for the end of the turn.
  *
  * Encrypted frames pass through two more buffers, `plain` before and `sealed` after the network.
  *
  * Usually, no thread of nng wakes up. The loop watches the socket itself (bus_descriptor.h) and
  * calls nng only when bytes have arrived. Before the first bytes, and if the socket cannot be
- * found, nng's threads receive. A small write normally completes while nng is called, because it
+ * found, nng's threads receive. A write normally completes while nng is called, because it
  * fits into the socket's buffer. It has no callback; if it has not completed immediately, it is
  * cancelled and repeated with one. */
 #pragma once

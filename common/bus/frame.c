@@ -11,15 +11,21 @@
 #define FRAME_AT_BODY_BYTES 24
 #define FRAME_AT_CHECKSUM 28
 
+static bool is_local(const uint8_t *header)
+{
+    return wire_load_u16(header + FRAME_AT_VERSION) == FRAME_VERSION_LOCAL;
+}
+
 static uint32_t frame_checksum(const uint8_t *header, const uint8_t *body, size_t body_bytes)
 {
-    return crc32c(crc32c(0, header, FRAME_AT_CHECKSUM), body, body_bytes);
+    uint32_t crc = crc32c(0, header, FRAME_AT_CHECKSUM);
+    return is_local(header) ? crc : crc32c(crc, body, body_bytes);
 }
 
 void frame_encode_header(const struct frame *frame, uint8_t into[FRAME_HEADER_BYTES])
 {
     wire_store_u32(into, FRAME_MAGIC);
-    wire_store_u16(into + FRAME_AT_VERSION, FRAME_VERSION);
+    wire_store_u16(into + FRAME_AT_VERSION, frame->is_local ? FRAME_VERSION_LOCAL : FRAME_VERSION);
     wire_store_u16(into + FRAME_AT_TYPE, frame->type);
     wire_store_u64(into + FRAME_AT_CORRELATION, frame->correlation);
     wire_store_u64(into + FRAME_AT_EPOCH, frame->epoch);
@@ -49,7 +55,7 @@ int frame_decode(const void *bytes, size_t length, struct frame *ret_frame)
         return FRAME_SHORT;
     if (wire_load_u32(header) != FRAME_MAGIC)
         return FRAME_BAD_MAGIC;
-    if (wire_load_u16(header + FRAME_AT_VERSION) != FRAME_VERSION)
+    if (wire_load_u16(header + FRAME_AT_VERSION) != FRAME_VERSION && !is_local(header))
         return FRAME_BAD_VERSION;
     uint32_t body_bytes = wire_load_u32(header + FRAME_AT_BODY_BYTES);
     if (body_bytes != length - FRAME_HEADER_BYTES)
@@ -63,6 +69,7 @@ int frame_decode(const void *bytes, size_t length, struct frame *ret_frame)
         .epoch = wire_load_u64(header + FRAME_AT_EPOCH),
         .body = body,
         .body_bytes = body_bytes,
+        .is_local = is_local(header),
     };
     return 0;
 }

@@ -2,16 +2,20 @@
  *
  * OFFSET SIZE FIELD
  * 0      4    magic 0x46524e43 ("CNRF")
- * 4      2    version of this header (FRAME_VERSION)
+ * 4      2    FRAME_VERSION, or FRAME_VERSION_LOCAL
  * 6      2    type: a number of proto/messages.def
  * 8      8    correlation: chosen by the caller for each call and repeated in the reply
  * 16     8    epoch: the boot epoch of the server, as the sender knows it; 0 in a HELLO
  * 24     4    length of the body
- * 28     4    CRC-32C of the bytes 0 to 27 and the body
+ * 28     4    CRC-32C of the bytes 0 to 27 and, unless the frame is local, of the body
  * 32     -    body
  *
  * Because of the epoch, a restarted server refuses frames that were sent to its predecessor. A call
  * whose outcome was reported as unknown is therefore never carried out later by the new process.
+ *
+ * A Unix socket only copies memory, so a checksum of the body would protect nothing there. A server
+ * sends local frames to a client on such a socket unless that is of an earlier release, and a client
+ * sends the kind that it receives.
  *
  * The version of the messages is in HELLO (proto/hello.h). New messages do not change this header. */
 #pragma once
@@ -24,6 +28,7 @@
 #define FRAME_MAGIC 0x46524e43u
 /* Every release refuses frames with another version, so this number cannot change. */
 #define FRAME_VERSION 4u
+#define FRAME_VERSION_LOCAL 0x8004u /* since release 0.7 */
 #define FRAME_HEADER_BYTES 32u
 
 /* The message types that the bus itself uses. proto/messages.def contains them, too, and
@@ -38,6 +43,7 @@ struct frame {
     uint64_t epoch;
     const uint8_t *body; /* points into the decoded bytes */
     uint32_t body_bytes;
+    bool is_local;
 };
 
 enum frame_outcome {
@@ -50,7 +56,6 @@ enum frame_outcome {
     FRAME_NOT_ENCRYPTED, /* or with an unknown key */
 };
 
-/* Writes the header of `frame`. Its checksum includes the body. */
 void frame_encode_header(const struct frame *frame, uint8_t into[FRAME_HEADER_BYTES]);
 /* Determines the length of the frame that begins at `bytes`, including its header. Returns 0 with
  * *ret_total; FRAME_SHORT with the number of bytes that are needed first; FRAME_BAD_MAGIC or

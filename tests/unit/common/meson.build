@@ -33,6 +33,7 @@ foreach name : [
   'test_bus',
   'test_bus_eagain',
   'test_bus_limits',
+  'test_bus_local',
   'test_bus_peers',
   'test_bus_preempted',
   'test_bus_tcp',

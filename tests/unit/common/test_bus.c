@@ -107,7 +107,7 @@ static void send_letter(struct buffer *body, char letter, size_t bytes)
 START_TEST(test_bus_takes_a_large_body_instead_of_copying_it)
 {
     struct buffer body = {0};
-    start_loop();
+    start_tcp_loop(); /* a Unix socket may take it at once (test_bus_local.c) */
     start_server(11);
     start_client();
     WAIT_FOR(ups == 1);

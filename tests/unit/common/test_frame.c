@@ -51,6 +51,21 @@ START_TEST(test_frame_every_flipped_bit_is_refused)
 }
 END_TEST
 
+START_TEST(test_frame_local_checksum_covers_only_the_header)
+{
+    struct frame frame = {.body = (const uint8_t *)"hello", .body_bytes = 5, .is_local = true};
+    frame_encode_header(&frame, bytes);
+    ck_assert_uint_eq(wire_load_u16(bytes + 4), 0x8004);
+    ck_assert_uint_eq(wire_load_u32(bytes + 28), crc32c(0, bytes, 28));
+    for (size_t bit = 0; bit < sizeof(bytes) * 8; bit++) {
+        bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        ck_assert_int_eq(frame_decode(bytes, sizeof(bytes), &frame) != 0,
+                         bit / 8 < FRAME_HEADER_BYTES);
+        bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    }
+}
+END_TEST
+
 START_TEST(test_frame_short_and_trailing_input_is_refused)
 {
     struct frame frame;
@@ -85,4 +100,4 @@ END_TEST
 
 UNIT_MAIN("frame", test_frame_round_trip, test_frame_golden_bytes,
           test_frame_every_flipped_bit_is_refused, test_frame_short_and_trailing_input_is_refused,
-          test_frame_is_measured_from_its_header)
+          test_frame_local_checksum_covers_only_the_header, test_frame_is_measured_from_its_header)
