@@ -66,6 +66,7 @@ void daemon_ready(struct loop *loop)
 {
     report_ready(loop);
     heap_trim_after_bursts(loop);
+    heap_keep_spare();
 }
 
 int daemon_fail(int code, const struct error *error)

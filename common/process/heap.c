@@ -27,3 +27,11 @@ void heap_trim_after_bursts(struct loop *loop)
 {
     loop_timer_set(loop, &heap.timer, loop_now_ms(loop) + HEAP_PERIOD_MS, end_period, loop);
 }
+
+/* Freeing a mapped block raises M_MMAP_THRESHOLD to its size, and M_TRIM_THRESHOLD to twice that. After
+ * mallopt(3), they would no longer grow for larger blocks. */
+void heap_keep_spare(void)
+{
+    void *volatile block = malloc(HEAP_SPARE_BYTES / 2);
+    free(block);
+}
