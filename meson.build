@@ -13,6 +13,9 @@ add_project_arguments('-iquote', meson.project_source_root(), '-iquote', '.', la
 add_project_arguments('-Wshadow', '-Wconversion', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wno-missing-field-initializers', '-fno-strict-aliasing', '-D_GNU_SOURCE',
   '-DCONURE_VERSION="' + meson.project_version() + '"', language: 'c')
+# GCC clears and copies structs with `rep stos` and `rep movs`, whose start alone takes longer than the work.
+add_project_arguments(cc.get_supported_arguments('-mmemset-strategy=vector_loop:256:noalign,libcall:-1:noalign',
+  '-mmemcpy-strategy=vector_loop:256:noalign,libcall:-1:noalign'), language: 'c')
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link,address,undefined', '-fno-sanitize-recover=undefined',
     '-fno-omit-frame-pointer', '-Wno-include-next-absolute-path', language: 'c')

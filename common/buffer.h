@@ -5,6 +5,7 @@
  * memory. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -35,6 +36,14 @@ static inline struct bytes buffer_bytes(const struct buffer *buffer)
 
 /* Makes space for `more` bytes after the content and returns a pointer to it. */
 uint8_t *buffer_reserve(struct buffer *buffer, size_t more);
+/* Appends `length` undefined bytes, and returns them. The usual case needs no call. */
+static inline uint8_t *buffer_extend(struct buffer *buffer, size_t length)
+{
+    bool fits = buffer->capacity > buffer->length && buffer->capacity - buffer->length >= length;
+    uint8_t *at = fits ? buffer->bytes + buffer->length : buffer_reserve(buffer, length);
+    buffer->length += length;
+    return at;
+}
 /* `bytes` may be NULL if `length` is 0. */
 void buffer_append(struct buffer *buffer, const void *bytes, size_t length);
 /* Appends formatted text, of any length, without a NUL. */

@@ -10,142 +10,6 @@ const struct format empty_format = {0, NO_MEMBERS};
 
 /* ---- members ---- */
 
-static size_t length_of(const struct format_member *member, const char *value)
-{
-    size_t length;
-    memcpy(&length, value + member->length_offset, sizeof(length));
-    return length;
-}
-
-static const void *pointer_of(const struct format_member *member, const char *value)
-{
-    const void *pointer;
-    memcpy(&pointer, value + member->offset, sizeof(pointer));
-    return pointer;
-}
-
-/* With a constant size, the compiler replaces memcpy by a single instruction. */
-static inline void copy_number(void *into, const void *from, size_t bytes)
-{
-    if (bytes == sizeof(uint64_t))
-        memcpy(into, from, sizeof(uint64_t));
-    else if (bytes == sizeof(uint32_t))
-        memcpy(into, from, sizeof(uint32_t));
-    else if (bytes == sizeof(uint16_t))
-        memcpy(into, from, sizeof(uint16_t));
-    else
-        memcpy(into, from, 1);
-}
-
-/* Appends `bytes` undefined bytes. Lists have thousands of members, so the usual case is inline. */
-static inline uint8_t *extend(struct buffer *into, size_t bytes)
-{
-    uint8_t *at = into->capacity - into->length > bytes ? into->bytes + into->length
-                                                        : buffer_reserve(into, bytes);
-    into->length += bytes;
-    return at;
-}
-
-static inline void put_blob(struct buffer *into, const void *bytes, size_t length)
-{
-    uint8_t *at = extend(into, sizeof(uint32_t) + length);
-    wire_store_u32(at, (uint32_t)length);
-    if (length)
-        memcpy(at + sizeof(uint32_t), bytes, length);
-}
-
-static void member_put(struct buffer *into, const struct format_member *member, const char *value)
-{
-    const char *at = value + member->offset;
-    switch (member->kind) {
-    case FORMAT_TAG:
-        wire_put_u8(into, (uint8_t)member->min);
-        break;
-    case FORMAT_NUMBER: /* little-endian (wire.h) */
-        copy_number(extend(into, member->bytes), at, member->bytes);
-        break;
-    case FORMAT_BYTES:
-        memcpy(extend(into, member->bytes), at, member->bytes);
-        break;
-    case FORMAT_TEXT:
-        wire_put_text(into, at);
-        break;
-    case FORMAT_BLOB:
-        put_blob(into, pointer_of(member, value), length_of(member, value));
-        break;
-    case FORMAT_COPY:
-        put_blob(into, at, length_of(member, value));
-        break;
-    case FORMAT_REST:
-        wire_put_bytes(into, pointer_of(member, value), length_of(member, value));
-        break;
-    case FORMAT_SINCE:
-        break;
-    }
-}
-
-static bool get_number(struct wire_reader *reader, const struct format_member *member, char *into)
-{
-    uint64_t number = 0;
-    const uint8_t *bytes = wire_get_bytes(reader, member->bytes);
-    if (!bytes)
-        return false;
-    copy_number(&number, bytes, member->bytes);
-    if (number < member->min || number > member->max)
-        return false;
-    copy_number(into, &number, member->size);
-    return true;
-}
-
-static bool get_text(struct wire_reader *reader, const struct format_member *member, char *into)
-{
-    wire_get_text(reader, into, member->size);
-    return !reader->failed && (!member->min || into[0]);
-}
-
-/* Stores the length, and either a pointer or the bytes. */
-static bool get_blob(struct wire_reader *reader, const struct format_member *member, char *value)
-{
-    size_t length = reader->left;
-    const uint8_t *bytes = member->kind == FORMAT_REST
-                               ? wire_get_bytes(reader, length)
-                               : wire_get_blob(reader, member->max, &length);
-    if (!bytes || length < member->min)
-        return false;
-    memcpy(value + member->length_offset, &length, sizeof(length));
-    if (member->kind == FORMAT_COPY)
-        memcpy(value + member->offset, bytes, length);
-    else
-        memcpy(value + member->offset, &bytes, sizeof(bytes));
-    return true;
-}
-
-static bool member_get(struct wire_reader *reader, const struct format_member *member, char *value)
-{
-    char *into = value + member->offset;
-    switch (member->kind) {
-    case FORMAT_TAG:
-        return wire_get_u8(reader) == member->min && !reader->failed;
-    case FORMAT_NUMBER:
-        return get_number(reader, member, into);
-    case FORMAT_TEXT:
-        return get_text(reader, member, into);
-    case FORMAT_BYTES: {
-        const uint8_t *bytes = wire_get_bytes(reader, member->bytes);
-        if (bytes)
-            memcpy(into, bytes, member->bytes);
-        return bytes != NULL;
-    }
-    case FORMAT_BLOB:
-    case FORMAT_COPY:
-    case FORMAT_REST:
-        return get_blob(reader, member, value);
-    case FORMAT_SINCE:
-        return true;
-    }
-    return false;
-}
-
 /* Whether the member, and so the rest of its format, is missing in this version. */
 static bool is_end(const struct format_member *member, uint16_t version)
 {
@@ -170,14 +34,18 @@ static bool members_get(struct wire_reader *reader, const struct format *format,
 
 void format_put(struct buffer *into, const struct format *format, const void *value)
 {
-    members_put(into, format, UINT16_MAX, value);
+    if (format->put)
+        format->put(into, value);
+    else
+        members_put(into, format, UINT16_MAX, value);
 }
 
 bool format_get(struct wire_reader *reader, const struct format *format, void *ret_value)
 {
-    if (format->struct_bytes)
+    if (format->struct_bytes && !format->get)
         memset(ret_value, 0, format->struct_bytes);
-    bool is_valid = members_get(reader, format, UINT16_MAX, ret_value) &&
+    bool is_valid = (format->get ? format->get(reader, ret_value)
+                                 : members_get(reader, format, UINT16_MAX, ret_value)) &&
                     (!format->is_valid || format->is_valid(ret_value));
     reader->failed = reader->failed || !is_valid;
     return is_valid;
@@ -222,7 +90,7 @@ static void put_zeros(struct buffer *into, const struct format *format)
         if (member->kind == FORMAT_SINCE)
             continue;
         size_t bytes = member->bytes ? member->bytes : sizeof(uint32_t); /* an empty text */
-        memset(extend(into, bytes), 0, bytes);
+        memset(buffer_extend(into, bytes), 0, bytes);
     }
 }
 

@@ -51,6 +51,9 @@ struct format {
     const struct format_member *members; /* the last one has the size 0 */
     const struct format *record;         /* NULL: there is no list */
     bool (*is_valid)(const void *value); /* a rule for several members; NULL: there is none */
+    /* The members as code (UNROLLED in format_table.h); NULL: the table is interpreted. */
+    void (*put)(struct buffer *into, const void *value);
+    bool (*get)(struct wire_reader *reader, void *ret_value);
 };
 
 /* A message without a body. */

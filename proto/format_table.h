@@ -1,10 +1,35 @@
 /* The rows of a format (format.h), for the files that define formats. */
 #pragma once
 
-#include "proto/format.h"
+#include "proto/format_member.h"
 
 #define MEMBERS(...) ((const struct format_member[]){__VA_ARGS__, {.size = 0}})
 #define NO_MEMBERS ((const struct format_member[]){{.size = 0}})
+
+/* For the records of long lists: the compiler turns these rows into code, which is about twice as
+ * fast. The format then begins with UNROLLED(type). */
+#define UNROLL_MEMBERS(type, ...)                                                                  \
+    static const struct format_member type##_rows[] = {__VA_ARGS__, {.size = 0}};                  \
+    static void type##_put_rows(struct buffer *into, const void *value)                            \
+    {                                                                                              \
+        EACH_ROW(type##_rows, i)                                                                   \
+        {                                                                                          \
+            member_put(into, &type##_rows[i], value);                                              \
+        }                                                                                          \
+    }                                                                                              \
+    static bool type##_get_rows(struct wire_reader *restrict reader, void *restrict ret_value)     \
+    {                                                                                              \
+        bool is_valid = true;                                                                      \
+        memset(ret_value, 0, sizeof(struct type));                                                 \
+        EACH_ROW(type##_rows, i)                                                                   \
+        {                                                                                          \
+            is_valid = is_valid && member_get(reader, &type##_rows[i], ret_value);                 \
+        }                                                                                          \
+        return is_valid;                                                                           \
+    }                                                                                              \
+    _Static_assert(sizeof(struct type) <= FORMAT_RECORD_BYTES_MAX, "it is a record")
+#define UNROLLED(type)                                                                             \
+    sizeof(struct type), type##_rows, .put = type##_put_rows, .get = type##_get_rows
 
 #define FORMAT_MEMBER(type, name) ((struct type *)0)->name
 #define FORMAT_ROW(type, name, ...)                                                                \

@@ -21,16 +21,14 @@ static bool item_is_valid(const void *value)
            !(item->flags & EVAL_KEEP_LEASE && item->number);
 }
 
-const struct format eval_item_format = {
-    sizeof(struct eval_item),
-    MEMBERS(MEMBER_FROM_TO(eval_item, kind, EVAL_BEGIN, EVAL_DELETE),
-            MEMBER_UP_TO(eval_item, flags, EVAL_FLAGS_MAX), MEMBER(eval_item, branch),
-            MEMBER_UP_TO(eval_item, target, EVAL_VALUE),
-            MEMBER_UP_TO(eval_item, orders, EVAL_ANY_ORDER), MEMBER(eval_item, number),
-            MEMBER(eval_item, keys_max), BLOB(eval_item, key, 0, LIMIT_KEY_BYTES_CAP),
-            BLOB(eval_item, end, 0, LIMIT_KEY_BYTES_CAP + 1),
-            BLOB(eval_item, value, 0, EVAL_BYTES_MAX)),
-    .is_valid = item_is_valid};
+UNROLL_MEMBERS(eval_item, MEMBER_FROM_TO(eval_item, kind, EVAL_BEGIN, EVAL_DELETE),
+               MEMBER_UP_TO(eval_item, flags, EVAL_FLAGS_MAX), MEMBER(eval_item, branch),
+               MEMBER_UP_TO(eval_item, target, EVAL_VALUE),
+               MEMBER_UP_TO(eval_item, orders, EVAL_ANY_ORDER), MEMBER(eval_item, number),
+               MEMBER(eval_item, keys_max), BLOB(eval_item, key, 0, LIMIT_KEY_BYTES_CAP),
+               BLOB(eval_item, end, 0, LIMIT_KEY_BYTES_CAP + 1),
+               BLOB(eval_item, value, 0, EVAL_BYTES_MAX));
+const struct format eval_item_format = {UNROLLED(eval_item), .is_valid = item_is_valid};
 
 void eval_put_item(struct buffer *into, const struct eval_item *item)
 {
@@ -96,19 +94,17 @@ int eval_decode(const uint8_t *bytes, size_t length, struct eval *ret_eval)
 
 /* ---- the result ---- */
 
-static const struct format record_format = {
-    sizeof(struct scan_record),
-    MEMBERS(MEMBER(scan_record, revision), LINEAGE(scan_record, lineage),
-            BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
-            BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP))};
+UNROLL_MEMBERS(scan_record, MEMBER(scan_record, revision), LINEAGE(scan_record, lineage),
+               BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
+               BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP));
+static const struct format record_format = {UNROLLED(scan_record)};
 
-const struct format eval_chunk_format = {sizeof(struct scan_chunk_head),
-                                         MEMBERS(SCAN_CHUNK_MEMBERS), .record = &record_format};
+UNROLL_MEMBERS(scan_chunk_head, SCAN_CHUNK_MEMBERS);
+const struct format eval_chunk_format = {UNROLLED(scan_chunk_head), .record = &record_format};
 
-static const struct format outcome_format = {
-    sizeof(struct eval_outcome),
-    MEMBERS(MEMBER(eval_outcome, count), MEMBER(eval_outcome, changes),
-            BLOB(eval_outcome, chunk, 0, LIMIT_TXN_RECORDS_BYTES_MAX))};
+UNROLL_MEMBERS(eval_outcome, MEMBER(eval_outcome, count), MEMBER(eval_outcome, changes),
+               BLOB(eval_outcome, chunk, 0, LIMIT_TXN_RECORDS_BYTES_MAX));
+static const struct format outcome_format = {UNROLLED(eval_outcome)};
 
 const struct format eval_result_format = {
     sizeof(struct eval_result),

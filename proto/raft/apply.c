@@ -10,12 +10,10 @@ static bool entry_is_valid(const void *value)
     return entry->kind != ENTRY_CONFIGURATION || entry->data_bytes <= LIMIT_CONFIGURATION_BYTES_MAX;
 }
 
-const struct format apply_entry_format = {
-    sizeof(struct apply_entry),
-    MEMBERS(MEMBER_UP_TO(apply_entry, term, LIMIT_RAFT_STORED_MAX),
-            KIND(apply_entry, kind, ENTRY_COMMAND, ENTRY_CONFIGURATION),
-            BLOB(apply_entry, data, 0, PROPOSE_BLOB_BYTES_MAX)),
-    .is_valid = entry_is_valid};
+UNROLL_MEMBERS(apply_entry, MEMBER_UP_TO(apply_entry, term, LIMIT_RAFT_STORED_MAX),
+               KIND(apply_entry, kind, ENTRY_COMMAND, ENTRY_CONFIGURATION),
+               BLOB(apply_entry, data, 0, PROPOSE_BLOB_BYTES_MAX));
+const struct format apply_entry_format = {UNROLLED(apply_entry), .is_valid = entry_is_valid};
 
 const struct format apply_format = {
     sizeof(struct apply_head),

@@ -28,10 +28,10 @@ int propose_decode_any(uint16_t type, struct wire_reader *body, struct propose_h
                                  : propose_since_decode(body, ret_head, ret_list);
 }
 
-static const struct format result_of_command = {
-    sizeof(struct result_record),
-    MEMBERS(MEMBER_UP_TO(result_record, status, PROTO_STATUS_NO_SPACE),
-            MEMBER(result_record, index), BLOB(result_record, result, 0, PROPOSE_BLOB_BYTES_MAX))};
+UNROLL_MEMBERS(result_record, MEMBER_UP_TO(result_record, status, PROTO_STATUS_NO_SPACE),
+               MEMBER(result_record, index),
+               BLOB(result_record, result, 0, PROPOSE_BLOB_BYTES_MAX));
+static const struct format result_of_command = {UNROLLED(result_record)};
 
 const struct format result_format = {sizeof(struct result_head),
                                      MEMBERS(LEADER_HINT(result_head, leader)),

@@ -4,9 +4,8 @@
 #include "proto/format_table.h"
 #include "proto/message.h"
 
-static const struct format key_format = {
-    sizeof(struct read_key),
-    MEMBERS(BLOB(read_key, key, 1, LIMIT_KEY_BYTES_CAP), MEMBER(read_key, at))};
+UNROLL_MEMBERS(read_key, BLOB(read_key, key, 1, LIMIT_KEY_BYTES_CAP), MEMBER(read_key, at));
+static const struct format key_format = {UNROLLED(read_key)};
 
 const struct format read_format = {sizeof(struct read_head),
                                    MEMBERS(MEMBER(read_head, index_min), MEMBER(read_head, wait_ms),
@@ -14,10 +13,10 @@ const struct format read_format = {sizeof(struct read_head),
                                            MEMBER(read_head, only_cached)),
                                    .record = &key_format};
 
-static const struct format record_format = {
-    sizeof(struct read_record),
-    MEMBERS(MEMBER_UP_TO(read_record, status, PROTO_STATUS_NO_SPACE), MEMBER(read_record, revision),
-            BLOB(read_record, value, 0, LIMIT_VALUE_BYTES_CAP), LINEAGE(read_record, lineage))};
+UNROLL_MEMBERS(read_record, MEMBER_UP_TO(read_record, status, PROTO_STATUS_NO_SPACE),
+               MEMBER(read_record, revision), BLOB(read_record, value, 0, LIMIT_VALUE_BYTES_CAP),
+               LINEAGE(read_record, lineage));
+static const struct format record_format = {UNROLLED(read_record)};
 
 const struct format read_ok_format = {
     sizeof(struct read_ok_head),

@@ -61,13 +61,11 @@ static bool record_is_valid(const void *value)
            record->deletion == WATCH_EXPIRE;
 }
 
-static const struct format record_format = {
-    sizeof(struct scan_record),
-    MEMBERS(MEMBER(scan_record, revision), MEMBER(scan_record, deletion),
-            MEMBER(scan_record, time_ms), BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
-            BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP), LINEAGE(scan_record, lineage),
-            BLOB(scan_record, author, 0, AUTHOR_BYTES_MAX)),
-    .is_valid = record_is_valid};
+UNROLL_MEMBERS(scan_record, MEMBER(scan_record, revision), MEMBER(scan_record, deletion),
+               MEMBER(scan_record, time_ms), BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
+               BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP), LINEAGE(scan_record, lineage),
+               BLOB(scan_record, author, 0, AUTHOR_BYTES_MAX));
+static const struct format record_format = {UNROLLED(scan_record), .is_valid = record_is_valid};
 
 const struct format scan_chunk_format = {sizeof(struct scan_chunk_head),
                                          MEMBERS(SCAN_CHUNK_MEMBERS), .record = &record_format};

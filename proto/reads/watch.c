@@ -49,16 +49,15 @@ static bool change_is_valid(const void *value)
            (change->kind == WATCH_PUT || (is_deletion && !change->value_bytes));
 }
 
-static const struct format change_format = {
-    sizeof(struct watch_change),
-    MEMBERS(MEMBER(watch_change, index), MEMBER(watch_change, ordinal), MEMBER(watch_change, kind),
-            MEMBER(watch_change, time_ms), MEMBER(watch_change, replaced_revision),
-            BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
-            BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),
-            BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP),
-            LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage),
-            BLOB(watch_change, author, 0, AUTHOR_BYTES_MAX)),
-    .is_valid = change_is_valid};
+UNROLL_MEMBERS(watch_change, MEMBER(watch_change, index), MEMBER(watch_change, ordinal),
+               MEMBER(watch_change, kind), MEMBER(watch_change, time_ms),
+               MEMBER(watch_change, replaced_revision),
+               BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
+               BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),
+               BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP),
+               LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage),
+               BLOB(watch_change, author, 0, AUTHOR_BYTES_MAX));
+static const struct format change_format = {UNROLLED(watch_change), .is_valid = change_is_valid};
 
 const struct format watch_ok_format = {
     sizeof(struct watch_head),

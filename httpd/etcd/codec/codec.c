@@ -39,25 +39,14 @@ int message_decode(const struct schema *schema, enum encoding encoding, uint8_t 
 
 /* ---- encoding ---- */
 
-static void put_members(const struct field *field, const struct field *end, enum encoding encoding,
-                        const void *message, struct buffer *into)
-{
-    if (encoding == ENCODING_JSON)
-        json_put_members(field, end, message, into);
-    else
-        protobuf_put_members(field, end, message, into);
-}
-
-static void put_brace(const char *brace, enum encoding encoding, struct buffer *into)
-{
-    if (encoding == ENCODING_JSON)
-        buffer_append(into, brace, 1);
-}
-
 void message_encode(const struct schema *schema, enum encoding encoding, const void *message,
                     struct buffer *into)
 {
-    put_brace("{", encoding, into);
-    put_members(schema->fields, NULL, encoding, message, into);
-    put_brace("}", encoding, into);
+    if (encoding == ENCODING_PROTOBUF) {
+        protobuf_encode(schema, message, into);
+        return;
+    }
+    buffer_append(into, "{", 1);
+    json_put_members(schema->fields, NULL, message, into);
+    buffer_append(into, "}", 1);
 }

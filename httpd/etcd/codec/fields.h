@@ -1,6 +1,7 @@
 /* The members of a struct, as its schema describes them: what protobuf and JSON have in common. */
 #pragma once
 
+#include "common/inline.h"
 #include "httpd/etcd/codec/arena.h"
 #include "httpd/etcd/codec/schema.h"
 
@@ -17,7 +18,7 @@ void field_store(const struct field *field, void *value, uint64_t number);
 /* ---- reading, without a call, because each answer has thousands of members ---- */
 
 /* Returns a bool, number or enum. Negative ones are extended to 64 bits. */
-static inline uint64_t field_load(const struct field *field, const void *value)
+ALWAYS_INLINE uint64_t field_load(const struct field *field, const void *value)
 {
     uint64_t number;
     uint32_t small;
@@ -37,7 +38,7 @@ struct field_values {
     size_t count; /* 0 if the field is not written */
 };
 
-static inline struct field_values field_values(const struct field *field, const void *message)
+ALWAYS_INLINE struct field_values field_values(const struct field *field, const void *message)
 {
     const char *member = (const char *)message + field->offset;
     struct field_values values = {.at = member};

@@ -46,6 +46,12 @@ static bool has_gap(const struct encoder *encoder, const struct field *field, co
            encoder->next->member == (const char *)message + field->offset;
 }
 
+static bool may_contain_gap(const struct field *field, const void *message)
+{
+    return field->kind == FIELD_MESSAGE && field_values(field, message).count &&
+           gap_field(field->message);
+}
+
 static void put_embedded(struct encoder *encoder, const struct field *field, const void *message)
 {
     struct field_values values = field_values(field, message);
@@ -70,12 +76,12 @@ static void put_message(struct encoder *encoder, const struct schema *schema, co
 {
     put_json(encoder, true, "{");
     for (const struct field *field = schema->fields; field->number; field++)
-        if (field->kind == FIELD_MESSAGE || has_gap(encoder, field, message))
+        if (has_gap(encoder, field, message) || may_contain_gap(field, message))
             put_embedded(encoder, field, message);
         else if (encoder->is_json)
             json_put_members(field, field + 1, message, encoder->into);
-        else
-            protobuf_put_members(field, field + 1, message, encoder->into);
+        else if (field_values(field, message).count)
+            protobuf_put_member(field, message, encoder->into);
     put_json(encoder, true, "}");
 }
 

@@ -1,12 +1,33 @@
 #include "httpd/etcd/codec/messages.h"
 
+#include "httpd/etcd/codec/protobuf_field.h"
+
 #include <stddef.h>
 
 /* ---- the rows: struct, number in protobuf, member ---- */
 
-#define SCHEMA(type, ...)                                                                          \
-    const struct schema etcd_##type##_schema = {                                                   \
-        sizeof(struct etcd_##type), (const struct field[]){__VA_ARGS__, {.number = 0}}}
+#define SCHEMA(type, ...) NAMED_SCHEMA(type, sizeof(struct etcd_##type), __VA_ARGS__, {.number = 0})
+#define NAMED_SCHEMA(name, struct_bytes, ...)                                                      \
+    static const struct field name##_fields[] = {__VA_ARGS__};                                     \
+    static size_t name##_bytes(const void *message)                                                \
+    {                                                                                              \
+        size_t bytes = 0;                                                                          \
+        EACH_ROW(name##_fields, i)                                                                 \
+        {                                                                                          \
+            bytes += protobuf_field_bytes(&name##_fields[i], message);                             \
+        }                                                                                          \
+        return bytes;                                                                              \
+    }                                                                                              \
+    static uint8_t *name##_put(uint8_t *at, const void *message)                                   \
+    {                                                                                              \
+        EACH_ROW(name##_fields, i)                                                                 \
+        {                                                                                          \
+            at = protobuf_put_field(at, &name##_fields[i], message);                               \
+        }                                                                                          \
+        return at;                                                                                 \
+    }                                                                                              \
+    const struct schema etcd_##name##_schema = {struct_bytes, name##_fields, name##_bytes,         \
+                                                name##_put}
 #define MEMBER(type, member) (((struct etcd_##type *)0)->member)
 #define ROW(type, no, member, ...)                                                                 \
     {                                                                                              \
@@ -54,7 +75,7 @@
 
 /* ---- for several services ---- */
 
-const struct schema etcd_empty_schema = {0, (const struct field[]){{.number = 0}}};
+NAMED_SCHEMA(empty, 0, {.number = 0});
 
 SCHEMA(response_header, FIELD(response_header, 1, cluster_id), FIELD(response_header, 2, member_id),
        FIELD(response_header, 3, revision), FIELD(response_header, 4, raft_term));
@@ -189,19 +210,14 @@ SCHEMA(member_update_request, FIELD(member_update_request, 1, ID),
 
 SCHEMA(members_response, HEADER(members_response), LIST(members_response, 2, members, member));
 
-static const struct schema etcd_peer_schema = {
-    sizeof(struct etcd_member),
-    (const struct field[]){{"id", 1, FIELD_UINT64, .offset = offsetof(struct etcd_member, ID),
-                            .size = sizeof(uint64_t)},
-                           TEXT(member, 2, name),
-                           LIST_OF_TEXTS(member, 3, peerURLs),
-                           LIST_OF_TEXTS(member, 4, clientURLs),
-                           FIELD(member, 5, isLearner),
-                           {.number = 0}}};
+NAMED_SCHEMA(peer, sizeof(struct etcd_member),
+             {"id", 1, FIELD_UINT64, .offset = offsetof(struct etcd_member, ID),
+              .size = sizeof(uint64_t)},
+             TEXT(member, 2, name), LIST_OF_TEXTS(member, 3, peerURLs),
+             LIST_OF_TEXTS(member, 4, clientURLs), FIELD(member, 5, isLearner), {.number = 0});
 
-const struct schema etcd_peers_schema = {
-    sizeof(struct etcd_members_response),
-    (const struct field[]){LIST(members_response, 2, members, peer), {.number = 0}}};
+NAMED_SCHEMA(peers, sizeof(struct etcd_members_response), LIST(members_response, 2, members, peer),
+             {.number = 0});
 
 /* ---- Maintenance ---- */
 
@@ -250,8 +266,7 @@ SCHEMA(permission, ENUM(permission, 1, permType, PERMISSION_TYPES), FIELD(permis
 SCHEMA(user_options, FIELD(user_options, 1, no_password));
 
 #define AUTH_REQUEST(type, ...)                                                                    \
-    const struct schema etcd_##type##_request_schema = {                                           \
-        sizeof(struct etcd_auth_request), (const struct field[]){__VA_ARGS__, {.number = 0}}}
+    NAMED_SCHEMA(type##_request, sizeof(struct etcd_auth_request), __VA_ARGS__, {.number = 0})
 #define NAME_OF(member)                                                                            \
     {                                                                                              \
         .number = 1, .name = "name", .offset = offsetof(struct etcd_auth_request, member),         \

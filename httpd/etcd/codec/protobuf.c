@@ -2,19 +2,11 @@
 
 #include "common/text.h"
 #include "httpd/etcd/codec/codec.h"
-#include "httpd/etcd/codec/fields.h"
+#include "httpd/etcd/codec/protobuf_field.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
-
-/* The lowest three bits of a tag. Groups (3 and 4) have been out of use for longer than etcd exists. */
-enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
-
-static enum wire_type wire_type_of(const struct field *field)
-{
-    return field->kind >= FIELD_BYTES ? WIRE_BYTES : WIRE_VARINT;
-}
 
 /* ---- decoding ---- */
 
@@ -154,88 +146,20 @@ int protobuf_decode(const struct schema *schema, const uint8_t *bytes, size_t le
     return code;
 }
 
-/* ---- encoding: the size of a message is in front of it, so it is calculated first ---- */
+/* ---- encoding ---- */
 
-static size_t varint_bytes(uint64_t number)
+void protobuf_encode(const struct schema *schema, const void *message, struct buffer *into)
 {
-    return (size_t)(63 - __builtin_clzll(number | 1)) / 7 + 1;
+    uint8_t *end =
+        schema->protobuf_put(buffer_extend(into, schema->protobuf_bytes(message)), message);
+    assert(end == into->bytes + into->length);
 }
 
-static size_t members_bytes(const struct field *field, const struct field *end,
-                            const void *message);
-
-/* Without the tag, and without the length of bytes, texts and messages. */
-static inline size_t content_bytes(const struct field *field, const void *value)
+void protobuf_put_member(const struct field *field, const void *message, struct buffer *into)
 {
-    if (field->kind == FIELD_MESSAGE)
-        return members_bytes(field->message->fields, NULL, value);
-    if (field->kind >= FIELD_BYTES)
-        return ((const struct bytes *)value)->length;
-    return varint_bytes(field_load(field, value));
-}
-
-static size_t value_bytes(const struct field *field, const void *value)
-{
-    size_t content = content_bytes(field, value);
-    size_t length = wire_type_of(field) == WIRE_BYTES ? varint_bytes(content) : 0;
-    return varint_bytes(field->number << 3) + length + content;
-}
-
-static size_t members_bytes(const struct field *field, const struct field *end, const void *message)
-{
-    size_t bytes = 0;
-    for (; field != end && field->number; field++) {
-        struct field_values values = field_values(field, message);
-        for (; values.count > 0; values.count--, values.at += field->size)
-            bytes += value_bytes(field, values.at);
-    }
-    return bytes;
-}
-
-static uint8_t *put_varint(uint8_t *at, uint64_t number)
-{
-    for (; number >= 0x80; number >>= 7)
-        *at++ = (uint8_t)(number | 0x80);
-    *at++ = (uint8_t)number;
-    return at;
-}
-
-static uint8_t *put_members(uint8_t *at, const struct field *field, const struct field *end,
-                            const void *message);
-
-/* `content` is the result of content_bytes. */
-static inline uint8_t *put_value(uint8_t *at, const struct field *field, const void *value,
-                                 size_t content)
-{
-    const struct bytes *bytes = value;
-    at = put_varint(at, field->number << 3 | wire_type_of(field));
-    if (wire_type_of(field) == WIRE_VARINT)
-        return put_varint(at, field_load(field, value));
-    at = put_varint(at, content);
-    if (field->kind == FIELD_MESSAGE)
-        return put_members(at, field->message->fields, NULL, value);
-    if (bytes->length)
-        memcpy(at, bytes->bytes, bytes->length);
-    return at + bytes->length;
-}
-
-static uint8_t *put_members(uint8_t *at, const struct field *field, const struct field *end,
-                            const void *message)
-{
-    for (; field != end && field->number; field++) {
-        struct field_values values = field_values(field, message);
-        for (; values.count > 0; values.count--, values.at += field->size)
-            at = put_value(at, field, values.at, content_bytes(field, values.at));
-    }
-    return at;
-}
-
-void protobuf_put_members(const struct field *field, const struct field *end, const void *message,
-                          struct buffer *into)
-{
-    uint8_t *at = buffer_reserve(into, members_bytes(field, end, message));
-    into->length = (size_t)(put_members(at, field, end, message) - into->bytes);
-    assert(into->length <= into->capacity);
+    size_t bytes = protobuf_field_bytes(field, message);
+    if (bytes)
+        (void)protobuf_put_field(buffer_extend(into, bytes), field, message);
 }
 
 void protobuf_put_record(const struct field *list, const void *record, struct buffer *into)

@@ -8,9 +8,9 @@
 int protobuf_decode(const struct schema *schema, const uint8_t *bytes, size_t length,
                     struct arena *arena, unsigned depth, void *message);
 
-/* Appends the members from `field` up to, but without, `end`; NULL: all that follow. */
-void protobuf_put_members(const struct field *field, const struct field *end, const void *message,
-                          struct buffer *into);
+/* Appends a message, or one of its members. */
+void protobuf_encode(const struct schema *schema, const void *message, struct buffer *into);
+void protobuf_put_member(const struct field *field, const void *message, struct buffer *into);
 /* Appends one element of a list of messages. */
 void protobuf_put_record(const struct field *list, const void *record, struct buffer *into);
 /* Its size. Of bytes and texts, only the length is read. */

@@ -41,4 +41,7 @@ struct field {
 struct schema {
     size_t struct_bytes;
     const struct field *fields; /* by number; the last one has the number 0 */
+    /* Generated from the fields: the size of a message, and its bytes, whose end is returned. */
+    size_t (*protobuf_bytes)(const void *message);
+    uint8_t *(*protobuf_put)(uint8_t *at, const void *message);
 };

@@ -72,6 +72,8 @@ def write_database(build, folder):
     """Keeps the first command of each file. Tests compile many files again, and clang-tidy would repeat its work."""
     with open(f"{build}/compile_commands.json") as source, open(f"{folder}/compile_commands.json", "w") as target:
         first = {os.path.normpath(os.path.join(build, entry["file"])): entry for entry in reversed(json.load(source))}
+        for entry in first.values():  # clang refuses these options of GCC
+            entry["command"] = re.sub(r" -mmem\w+-strategy=\S+", "", entry["command"])
         json.dump(list(first.values()), target)
 
 
