@@ -129,6 +129,7 @@ storaged_sources = files(
   'tree/position.c',
   'tree/reader.c',
   'tree/record.c',
+  'tree/record_avx2.c',
   'tree/scout.c',
   'tree/scrub.c',
   'tree/state_hash.c',

@@ -10,18 +10,22 @@
 static bool encode_result(struct message_list *results, uint64_t end,
                           const struct waiting_call *call, struct buffer *into)
 {
+    static const struct result_head no_hint;
     struct applied_result result;
     uint64_t index = end - results->left;
     if (call->first_index < index || call->first_index > end ||
         call->count > end - call->first_index)
         return false;
-    result_begin(into, NULL);
+    call_result_encode(into, &(struct call_result){.correlation = call->correlation});
+    format_put(into, &result_format, &no_hint);
+    wire_put_u32(into, call->count);
     for (; index < call->first_index + call->count; index++) {
         bool is_there = applied_and_answered_next(results, &result);
         assert(is_there);
         if (index >= call->first_index)
-            result_add(into, &(struct result_record){PROTO_STATUS_OK, index, result.result,
-                                                     result.result_bytes});
+            format_put(into, result_format.record,
+                       &(struct result_record){PROTO_STATUS_OK, index, result.result,
+                                               result.result_bytes});
     }
     return true;
 }
@@ -30,16 +34,15 @@ uint64_t answers_send(struct bus_server *server, struct message_list calls,
                       struct message_list results, uint64_t end)
 {
     struct waiting_call call;
-    struct buffer result = {0}, message = {0};
+    struct buffer message = {0};
     uint64_t answered_index = 0;
-    while (waiting_calls_next(&calls, &call) && encode_result(&results, end, &call, &result)) {
-        call_result_encode(&message,
-                           &(struct call_result){call.correlation, result.bytes, result.length});
+    (void)buffer_reserve(&message,
+                         results.reader.left + results.left * sizeof(struct result_record));
+    while (waiting_calls_next(&calls, &call) && encode_result(&results, end, &call, &message)) {
         if (!bus_server_cast(server, call.front, PROTO_CALL_RESULT, &message))
             break;
         answered_index = end - results.left - 1;
     }
-    buffer_free(&result);
     buffer_free(&message);
     return answered_index;
 }

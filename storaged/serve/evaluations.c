@@ -26,6 +26,7 @@ struct evaluations {
     struct store *store;
     TAILQ_HEAD(, long_call) long_calls;
     struct loop_timer timer; /* set while there are any */
+    struct buffer reply;
 };
 
 struct decoded {
@@ -60,27 +61,28 @@ static uint64_t find_oldest(struct store *store, struct message_list items)
     return oldest;
 }
 
-static void respond(struct store *store, const struct bus_route *route, struct wire_reader body,
-                    bool in_time)
+static void respond(struct evaluations *evaluations, const struct bus_route *route,
+                    struct wire_reader body, bool in_time)
 {
-    struct buffer reply = {0};
+    struct store *store = evaluations->store;
+    struct buffer *reply = &evaluations->reply;
     struct decoded decoded;
     int code = 0;
     if (!in_time || decode(body, &decoded))
-        eval_result_begin(&reply, &(struct eval_result){.status = PROTO_STATUS_TIMEOUT});
+        eval_result_begin(reply, &(struct eval_result){.status = PROTO_STATUS_TIMEOUT});
     else if (decoded.eval.has_writes)
-        eval_result_begin(&reply,
+        eval_result_begin(reply,
                           &(struct eval_result){.oldest = find_oldest(store, decoded.eval.items)});
     else
-        code = eval_read(store, &decoded.eval, decoded.steps_max, &reply);
+        code = eval_read(store, &decoded.eval, decoded.steps_max, reply);
     if (code == -E2BIG) {
-        eval_result_begin(&reply, &(struct eval_result){.status = PROTO_STATUS_AGAIN});
+        eval_result_begin(reply, &(struct eval_result){.status = PROTO_STATUS_AGAIN});
     } else if (code) {
         store_log_damage(store);
-        eval_result_begin(&reply, &(struct eval_result){.status = PROTO_STATUS_DAMAGED});
+        eval_result_begin(reply, &(struct eval_result){.status = PROTO_STATUS_DAMAGED});
     }
-    bus_reply(route, PROTO_EVALUATED, &reply);
-    buffer_free(&reply);
+    bus_reply(route, PROTO_EVALUATED, reply);
+    buffer_clear(reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
 /* ---- long calls ---- */
@@ -107,7 +109,7 @@ static void serve_long_call(void *context)
     struct long_call *call = TAILQ_FIRST(&evaluations->long_calls);
     if (!call)
         return;
-    respond(evaluations->store, &call->route, wire_reader_of(call->body.bytes, call->body.length),
+    respond(evaluations, &call->route, wire_reader_of(call->body.bytes, call->body.length),
             clock_monotonic_ms() <= call->deadline_ms &&
                 call->replacements == store_replacements(evaluations->store));
     remove_call(evaluations, call);
@@ -120,7 +122,7 @@ static void on_index(void *context, struct bus_request *request, bool in_time)
     struct wire_reader body = request->body;
     struct evaluate decoded;
     if (!in_time || evaluate_decode(&body, &decoded) || !decoded.is_long) {
-        respond(evaluations->store, &request->route, request->body, in_time);
+        respond(evaluations, &request->route, request->body, in_time);
         return;
     }
     struct long_call *call = memory_new(sizeof(*call));
@@ -182,5 +184,6 @@ void evaluations_free(struct evaluations *evaluations)
     while (!TAILQ_EMPTY(&evaluations->long_calls))
         evaluations_on_gone(evaluations, TAILQ_FIRST(&evaluations->long_calls)->route.link);
     loop_timer_cancel(evaluations->loop, &evaluations->timer);
+    buffer_free(&evaluations->reply);
     free(evaluations);
 }

@@ -70,9 +70,8 @@ static void read_old_key(struct reads *reads, const struct read_key *key)
         (fetcher_is_cold(reads->fetcher) || !old_keys_read(&reads->old_keys, key, &record)))
         record.status = PROTO_STATUS_GAP;
     read_ok_add(&reads->reply, &record);
-    /* Verifying a short value again costs less than verifying the leaves that it would displace. */
-    if (record.value_bytes <= 2 * PAGE_BYTES)
-        pager_release_value(store_pager(reads->store), record.value);
+    pager_release_short_value(store_pager(reads->store),
+                              (struct bytes){record.value, record.value_bytes});
 }
 
 /* Reads up to MEMTABLE_LOADS_MAX current keys, and an old one that follows them. Returns false if
@@ -84,7 +83,8 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
     unsigned count = 0;
     while (count < MEMTABLE_LOADS_MAX && read_next(list, &key) && !key.at)
         loads[count++].key = (struct bytes){key.key, key.key_bytes};
-    if (count && reads->reply.length <= LIMIT_BATCH_BYTES_SOFT) /* otherwise read_fill says AGAIN */
+    bool has_space = reads->reply.length <= LIMIT_BATCH_BYTES_SOFT;
+    if (count && has_space) /* otherwise read_fill says AGAIN */
         store_get_many(reads->store, loads, count);
     for (unsigned i = 0; i < count; i++) {
         struct read_record record;
@@ -93,6 +93,9 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
             read_lineage(reads, &loads[i].record, &record);
         read_ok_add(&reads->reply, &record);
     }
+    while (has_space && count-- > 0)
+        if (loads[count].found && !loads[count].code)
+            pager_release_short_value(store_pager(reads->store), loads[count].record.value);
     if (key.at)
         read_old_key(reads, &key);
     return list->left > 0;

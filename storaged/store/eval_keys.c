@@ -41,6 +41,7 @@ struct walk {
     const struct eval_item *item;
     struct view *view; /* NULL for one key, because a view writes the newest block of the history */
     struct cursor cursor;
+    struct memtable_path path; /* of one key */
     struct lineages lineages;
     struct tree_record record; /* until walk_load, without a large value */
 };
@@ -60,8 +61,10 @@ static int walk_begin(struct walk *walk, struct store *store, const struct eval_
     walk->view = item->flags & EVAL_HAS_END ? store_borrow_view(store) : NULL;
     walk->lineages = lineages_now(store);
     if (!walk->view) {
-        int code = store_peek(store, eval_key(item), &walk->record);
-        return code == STORE_NOT_FOUND ? CURSOR_END : code;
+        int code = memtable_search(&store->memtable, eval_key(item), &walk->path);
+        if (code || !walk->path.found)
+            return code ? code : CURSOR_END;
+        return memtable_peek(&store->memtable, &walk->path, &walk->record);
     }
     walk->cursor = cursor_of(walk->view);
     if (!(item->flags & EVAL_REVERSE))
@@ -83,7 +86,7 @@ static int walk_load(struct walk *walk)
     if (!walk->record.is_overflow)
         return 0;
     return walk->view ? cursor_load(&walk->cursor, &walk->record)
-                      : store_get(walk->store, eval_key(walk->item), &walk->record);
+                      : memtable_load(&walk->store->memtable, &walk->path, &walk->record);
 }
 
 static struct scout_range range_of(const struct eval_item *item, uint64_t records)
@@ -183,6 +186,7 @@ static int add_record(struct walk *walk, struct buffer *chunk)
     record.key_bytes = walk->record.key.length;
     record.value = walk->record.value.bytes;
     eval_chunk_add(chunk, &record);
+    pager_release_short_value(walk->store->pager, (struct bytes){record.value, record.value_bytes});
     return walk_next(walk);
 }
 

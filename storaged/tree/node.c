@@ -150,6 +150,8 @@ static unsigned keys_search(const uint8_t *page, unsigned low, unsigned high, st
 {
     while (low < high) {
         unsigned middle = (low + high) / 2;
+        __builtin_prefetch(node_record(page, (low + middle) / 2) + LEAF_RECORD_BYTES);
+        __builtin_prefetch(node_record(page, (middle + high) / 2) + LEAF_RECORD_BYTES);
         int order = node_compare(node_key(page, middle), key);
         if (order == 0) {
             *is_equal = true;

@@ -296,7 +296,7 @@ void pager_make_value(struct pager *pager, struct bytes value, struct page_ref *
     pager->freemap.lives_long = lives_long;
     frame->plain_transaction = pager->transaction;
     memcpy(frame->bytes, value.bytes, value.length);
-    memset(frame->bytes + value.length, 0, (size_t)pages * PAGE_BYTES - value.length);
+    frame->padding_bytes = (uint32_t)((size_t)pages * PAGE_BYTES - value.length);
     on_value_run(pager, pages);
 }
 

@@ -65,6 +65,9 @@ void pager_trim_verified(struct pager *pager, uint64_t kept_pages);
 /* Releases this value now if it is the plain run that was read last. So the values of a list pass through
  * one frame, which stays in the processor's cache, and do not displace branches and leaves. */
 void pager_release_value(struct pager *pager, const uint8_t *value);
+/* The same for a key that may be read again soon. Verifying a short value again costs less than verifying
+ * the leaves that it would displace. */
+void pager_release_short_value(struct pager *pager, struct bytes value);
 /* For the event loop, when no page is in use. Also releases all of them every PAGER_VERIFIED_MS, so
  * that the damage of a page is noticed even if it is read all the time. */
 void pager_expire_verified(struct pager *pager, uint64_t now_ms);

@@ -169,9 +169,13 @@ static int pager_write_pages(struct pager *pager)
     int code = 0;
     qsort(made->frames, made->count, sizeof(struct frame *), compare_frames);
     for (size_t i = 0; i < made->count && !code; i++) {
-        if (!made->frames[i]->plain_transaction)
-            page_seal(made->frames[i]->bytes, made->frames[i]->pages);
-        code = piece_add(pager, &piece, made->frames[i]);
+        struct frame *frame = made->frames[i];
+        uint8_t *end = frame->bytes + (size_t)frame->pages * PAGE_BYTES;
+        if (frame->plain_transaction)
+            memset(end - frame->padding_bytes, 0, frame->padding_bytes);
+        else
+            page_seal(frame->bytes, frame->pages);
+        code = piece_add(pager, &piece, frame);
     }
     return code ? code : piece_write(pager, &piece);
 }

@@ -19,6 +19,8 @@ struct frame {
     uint64_t number;
     size_t position; /* in its list */
     uint32_t pages;
+    uint32_t
+        padding_bytes; /* after the value of a plain run; undefined until pager_write clears them */
     uint64_t plain_transaction; /* that made this plain run; 0: the page or run has a header */
     struct slab *slab;          /* only for single pages */
     struct frame *next;         /* in the slab's list of released frames, or in its bucket */

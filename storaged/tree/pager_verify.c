@@ -64,6 +64,12 @@ void pager_release_value(struct pager *pager, const uint8_t *value)
         pager_release_verified(pager, pager->verified.pages - last->pages);
 }
 
+void pager_release_short_value(struct pager *pager, struct bytes value)
+{
+    if (value.length <= 2 * PAGE_BYTES)
+        pager_release_value(pager, value.bytes);
+}
+
 uint64_t pager_verified_pages(const struct pager *pager)
 {
     return pager->verified.pages;

@@ -10,6 +10,10 @@ bool record_value_overflows(size_t key_bytes, size_t value_bytes)
 
 uint64_t record_value_hash(struct bytes value)
 {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx2"))
+        return record_value_hash_avx2(value);
+#endif
     return XXH3_64bits(value.bytes, value.length);
 }
 

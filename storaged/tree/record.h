@@ -88,3 +88,5 @@ void record_write(uint8_t *at, const struct tree_record *record, struct page_ref
 bool record_value_overflows(size_t key_bytes, size_t value_bytes);
 /* XXH3-64 of an overflow value. */
 uint64_t record_value_hash(struct bytes value);
+/* The same, only for processors that have these instructions. */
+uint64_t record_value_hash_avx2(struct bytes value);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <sys/wait.h>
+#include <xxhash.h>
 
 #define DAMAGE_KEYS 300u
 #define HUGE_PAGE_BYTES (2u << 20)
@@ -303,6 +304,40 @@ static uint64_t pages_of_sizes(struct store *store, char name)
     return freemap_used(pager_freemap(store_pager(store))) - before;
 }
 
+/* The frames have held a longer value before, which was never committed. */
+START_TEST(test_pager_plain_runs_end_with_zeros)
+{
+    size_t length;
+    enter_folder();
+    struct store *store = open_store_without_history();
+    require_version(store, 6);
+    for (unsigned i = 0; i < SIZES; i++) {
+        size_t bytes = (size_t)page_plain_run_of_bytes(sizes[i]) * PAGE_BYTES;
+        (void)put(store, "secret", 6, memset(value, '#', bytes), bytes);
+        (void)put(store, "secret", 6, "", 0);
+        (void)put(store, &i, sizeof(i), memset(value, 'v', sizes[i]), sizes[i]);
+    }
+    checkpoint(store);
+    uint8_t *file = read_file(&length);
+    ck_assert(memmem(file, length, value, sizes[SIZES - 1]));
+    ck_assert(!memmem(file, length, "########", 8));
+    free(file);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* A file must be readable on a processor with other instructions. */
+START_TEST(test_pager_value_hash_is_xxh3_on_every_processor)
+{
+    fill_value(value, 20000, 1);
+    for (size_t length = 0; length < 19000; length += 7) {
+        struct bytes bytes = {value + length % 64, length};
+        ck_assert(record_value_hash(bytes) == XXH3_64bits(bytes.bytes, length));
+    }
+}
+END_TEST
+
 /* The release before can read the file until all members need this one. From then on, large values
  * have no header. What was stored before remains as it is, and the state hash does not tell them
  * apart. */
@@ -444,6 +479,7 @@ UNIT_MAIN("pager", test_pager_damaged_byte_is_never_returned_as_data,
           test_pager_damaged_free_map_is_derived_from_the_tree,
           test_pager_both_metas_damaged_or_newer_version_is_refused_untouched,
           test_pager_format_golden, test_pager_plain_runs_begin_when_all_members_need_this_release,
+          test_pager_plain_runs_end_with_zeros, test_pager_value_hash_is_xxh3_on_every_processor,
           test_pager_directory_or_fifo_in_the_way_is_refused,
           test_pager_truncated_file_of_an_open_store_is_reported,
           test_pager_large_file_consists_of_huge_pages, test_pager_large_values_need_no_huge_pages)
