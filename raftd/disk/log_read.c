@@ -42,14 +42,18 @@ static const struct batch *log_cached_batch(const struct log *log, uint64_t inde
     return NULL;
 }
 
-static int read_from_batch(const struct batch *batch, uint64_t *index, uint64_t last,
-                           log_visit_fn *fn, void *context, bool *may_continue)
+static bool visit_batch(const struct batch *batch, uint64_t *index, uint64_t last, log_visit_fn *fn,
+                        void *context)
 {
-    int code = 0;
-    uint64_t skip = segment_offset(batch->segment, *index) - batch->offset;
-    *may_continue = visit_bytes(batch->segment, batch->bytes.bytes + skip,
-                                batch->bytes.length - skip, index, last, fn, context, &code);
-    return code;
+    uint64_t at = segment_offset(batch->segment, *index) - batch->offset;
+    bool may_continue = true;
+    for (; may_continue && *index <= last && *index <= batch->last_index; (*index)++) {
+        struct record record = record_of_bytes(batch->bytes.bytes + at);
+        assert(record.index == *index);
+        at += record_bytes_of(record.data_bytes);
+        may_continue = fn(context, &record);
+    }
+    return may_continue;
 }
 
 static struct segment *log_segment_of(struct log *log, uint64_t index)
@@ -102,8 +106,10 @@ int log_read(struct log *log, uint64_t index, uint64_t last, log_visit_fn *fn, v
         const struct batch *batch = log_cached_batch(log, index);
         uint64_t last_in_file =
             log_first_cached_index(log) - 1 < last ? log_first_cached_index(log) - 1 : last;
-        code = batch ? read_from_batch(batch, &index, last, fn, context, &may_continue)
-                     : read_from_file(log, &index, last_in_file, fn, context, &may_continue);
+        if (batch)
+            may_continue = visit_batch(batch, &index, last, fn, context);
+        else
+            code = read_from_file(log, &index, last_in_file, fn, context, &may_continue);
     }
     return code;
 }

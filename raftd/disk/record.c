@@ -35,11 +35,9 @@ static bool has_padding(const uint8_t *bytes, uint32_t data_bytes)
     return bytes[13] ? bytes[13] == 1 + padding : !memcmp(bytes + end, &(uint64_t){0}, padding);
 }
 
-int record_decode(const uint8_t *bytes, uint64_t length, uint32_t seed, struct record *ret_record)
+struct record record_of_bytes(const uint8_t *bytes)
 {
-    if (length < RECORD_HEADER_BYTES)
-        return RECORD_NONE;
-    struct record record = {
+    return (struct record){
         .data_bytes = wire_load_u32(bytes),
         .crc = wire_load_u32(bytes + 4),
         .previous_crc = wire_load_u32(bytes + 8),
@@ -50,6 +48,13 @@ int record_decode(const uint8_t *bytes, uint64_t length, uint32_t seed, struct r
         .states_padding = bytes[13] != 0,
         .data = bytes + RECORD_HEADER_BYTES,
     };
+}
+
+int record_decode(const uint8_t *bytes, uint64_t length, uint32_t seed, struct record *ret_record)
+{
+    if (length < RECORD_HEADER_BYTES)
+        return RECORD_NONE;
+    struct record record = record_of_bytes(bytes);
     if (record.data_bytes > RECORD_DATA_BYTES_MAX || record_bytes_of(record.data_bytes) > length ||
         record.index == 0 || record.kind < ENTRY_COMMAND || record.kind > ENTRY_CONFIGURATION)
         return RECORD_NONE;

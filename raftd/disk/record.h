@@ -61,6 +61,8 @@ enum record_outcome { RECORD_NONE = 1 /* no complete, valid record begins here *
 /* Decodes the record at the beginning of the bytes. Its data points into them. Returns 0 or
  * RECORD_NONE. The caller compares `previous_crc`. */
 int record_decode(const uint8_t *bytes, uint64_t length, uint32_t seed, struct record *ret_record);
+/* The same without any check, for what record_encode has written into memory. */
+struct record record_of_bytes(const uint8_t *bytes);
 /* Whether it would be a later record, and say that the entry `index` was durable. Much faster. */
 static inline bool record_claims(const uint8_t *bytes, uint64_t index)
 {
