@@ -60,6 +60,7 @@ front_lib = static_library('front',
   'http/prometheus.c',
   'http/reply.c',
   'http/request.c',
+  'http/request_client.c',
   'http/route.c',
   'http/server.c',
   'http/share.c',
@@ -84,7 +85,7 @@ endforeach
 if '-DHTTP2_HAS_CONTINUATION_LIMIT=0' in http2_features
   warning('libnghttp2 lacks the fix of CVE-2024-28182, so endless headers of a refused request can waste CPU time on etcd_addr')
 endif
-http2_lib = static_library('http2', 'http/exchange.c', 'http/http2.c', 'http/http2_fields.c',
+http2_lib = static_library('http2', 'http/exchange.c', 'http/http2.c', 'http/http2_fields.c', 'http/output.c',
   c_args: http2_features, dependencies: [front_dep, nghttp2], implicit_include_directories: false)
 http2_dep = declare_dependency(link_with: http2_lib, compile_args: http2_features, dependencies: [front_dep, nghttp2])
 
@@ -142,6 +143,7 @@ etcd_lib = static_library('etcd',
   'etcd/grpc_series.c',
   'etcd/health.c',
   'etcd/kv/check.c',
+  'etcd/kv/duplicates.c',
   'etcd/kv/kv.c',
   'etcd/kv/range.c',
   'etcd/kv/txn.c',

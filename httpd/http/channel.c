@@ -331,8 +331,13 @@ static ssize_t tls_send(struct channel_tls *tls, const struct iovec *parts, unsi
     static uint8_t record[RECORD_BYTES_MAX];
     size_t bytes_max = MIN(gnutls_record_get_max_size(tls->session), sizeof(record)), length = 0;
     const void *bytes = NULL;
-    tls->has_more = !tls->has_unsent && parts->iov_len > bytes_max;
-    if (tls->has_more) {
+    for (; count > 1 && !parts->iov_len; count--)
+        parts++;
+    size_t total = 0;
+    for (unsigned i = 0; i < count && total <= bytes_max; i++)
+        total += parts[i].iov_len;
+    tls->has_more = !tls->has_unsent && total > bytes_max;
+    if (!tls->has_unsent && parts->iov_len >= bytes_max) {
         bytes = parts->iov_base;
         length = bytes_max;
     } else if (!tls->has_unsent) {
@@ -352,4 +357,17 @@ ssize_t channel_send(struct channel *channel, const struct iovec *parts, unsigne
     struct msghdr message = {.msg_iov = (struct iovec *)(uintptr_t)parts, .msg_iovlen = count};
     ssize_t sent = sendmsg(channel->fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
     return sent >= 0 ? sent : errno == EINTR ? -EAGAIN : -errno;
+}
+
+unsigned channel_drop_sent(struct iovec *parts, unsigned count, size_t sent)
+{
+    unsigned done = 0;
+    for (; done < count && parts[done].iov_len <= sent; done++) {
+        sent -= parts[done].iov_len;
+        parts[done].iov_len = 0;
+    }
+    if (sent)
+        parts[done] =
+            (struct iovec){(uint8_t *)parts[done].iov_base + sent, parts[done].iov_len - sent};
+    return done;
 }

@@ -48,5 +48,7 @@ bool channel_has_received(const struct channel *channel);
 /* Sends the beginning of these parts together, with few system calls. If it returns -EAGAIN, the
  * next call must begin with the same bytes. */
 ssize_t channel_send(struct channel *channel, const struct iovec *parts, unsigned count);
+/* Removes so many bytes from the beginning of the parts. Returns how many of the first ones are empty. */
+unsigned channel_drop_sent(struct iovec *parts, unsigned count, size_t sent);
 /* Tells the client that nothing more follows. */
 void channel_end(struct channel *channel);

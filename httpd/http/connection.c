@@ -383,19 +383,6 @@ static enum step serve(struct connection *connection)
     return has_left || connection->request.state == REQUEST_DROPPED ? STEP_END : STEP_WAIT;
 }
 
-static void drop_sent(struct connection *connection, size_t sent)
-{
-    for (unsigned i = 0; i < REPLY_PARTS_MAX; i++) {
-        struct iovec *part = &connection->parts[i];
-        size_t taken = sent < part->iov_len ? sent : part->iov_len;
-        if (!taken)
-            continue;
-        part->iov_base = (uint8_t *)part->iov_base + taken;
-        part->iov_len -= taken;
-        sent -= taken;
-    }
-}
-
 /* The client that has had the most time to read its answer is disconnected in the next turn. */
 static void end_oldest_lingering(struct server *server)
 {
@@ -445,7 +432,7 @@ static bool send_parts(struct connection *connection)
         connection->is_blocked = sent == -EAGAIN;
         if (sent < 0)
             return false;
-        drop_sent(connection, (size_t)sent);
+        (void)channel_drop_sent(connection->parts, REPLY_PARTS_MAX, (size_t)sent);
         connection->taken_ms = loop_now_ms(connection->server->loop);
     }
     return true;

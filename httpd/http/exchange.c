@@ -50,7 +50,7 @@ void exchange_begin(struct http2 *http2, int32_t id)
     exchange->refusal = 0;
     exchange->is_served = false;
     exchange->is_answering = false;
-    exchange->is_waiting = exchange->is_answered = false;
+    exchange->is_waiting = exchange->is_answered = exchange->is_closed = false;
     exchange->not_allowed = 0;
     exchange->body_bytes = 0;
     TAILQ_INSERT_TAIL(&http2->open, exchange, link);
@@ -87,6 +87,13 @@ void exchange_end(struct exchange *exchange)
     }
     request_free(request);
     free(exchange);
+}
+
+void exchange_on_closed(struct exchange *exchange)
+{
+    exchange->is_closed = true;
+    if (!exchange->is_lending)
+        exchange_end(exchange);
 }
 
 /* ---- the head ---- */
@@ -267,12 +274,19 @@ static void end_data(const struct exchange *exchange, uint32_t *flags)
                                  fields.count);
 }
 
-/* Returns how many bytes the next frame has; exchange_take then copies them. */
+/* The stream may free its text then, so the output must no longer refer to it. */
+static void ask_for_text(const struct exchange *exchange)
+{
+    struct stream *stream = exchange->request.answer.stream;
+    if (exchange->is_waiting && !exchange->is_lending && !stream->is_waiting)
+        stream_on_sent(stream);
+}
+
+/* Returns how many bytes the next frame has; exchange_take then gives them. */
 static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, size_t bytes_max,
                            uint32_t *flags, nghttp2_data_source *source, void *context)
 {
     struct exchange *exchange = source->ptr;
-    struct stream *stream = exchange->request.answer.stream;
     (void)session, (void)id, (void)into, (void)context;
     size_t left = exchange->left.length, length = left < bytes_max ? left : bytes_max;
     if (length)
@@ -284,8 +298,7 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, 
     if (exchange->outcome == STREAM_BROKEN)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* resets the stream with INTERNAL_ERROR */
     exchange->is_waiting = true;
-    if (!stream->is_waiting)
-        stream_on_sent(stream);
+    ask_for_text(exchange);
     return NGHTTP2_ERR_DEFERRED;
 }
 
@@ -367,12 +380,30 @@ void exchange_continue(struct exchange *exchange)
         allow_more(exchange);
 }
 
-void exchange_take(struct exchange *exchange, size_t length, struct buffer *into)
+struct bytes exchange_take(struct exchange *exchange, size_t length)
 {
-    buffer_append(into, exchange->left.bytes, length);
+    struct http2 *http2 = http2_of(exchange);
+    struct bytes taken = {exchange->left.bytes, length};
     exchange->left.bytes += length;
     exchange->left.length -= length;
-    exchange->request.connection->taken_ms = exchange->sent_ms = http2_now_ms(http2_of(exchange));
+    http2->connection->taken_ms = exchange->sent_ms = http2_now_ms(http2);
+    if (!exchange->is_lending)
+        TAILQ_INSERT_TAIL(&http2->lending, exchange, lending_link);
+    exchange->is_lending = true;
+    return taken;
+}
+
+void exchange_on_written(struct http2 *http2)
+{
+    struct exchange *exchange;
+    while ((exchange = TAILQ_FIRST(&http2->lending))) {
+        TAILQ_REMOVE(&http2->lending, exchange, lending_link);
+        exchange->is_lending = false;
+        if (exchange->is_closed)
+            exchange_end(exchange);
+        else
+            ask_for_text(exchange);
+    }
 }
 
 void exchange_on_answered(struct exchange *exchange)

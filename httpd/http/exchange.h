@@ -14,7 +14,7 @@
 
 struct exchange {
     struct request request; /* the first member */
-    TAILQ_ENTRY(exchange) link, ready_link;
+    TAILQ_ENTRY(exchange) link, ready_link, lending_link;
     int32_t id;
     bool is_ready;    /* it is in `ready` */
     unsigned refusal; /* the status if the fields cannot be read; or 0 */
@@ -30,6 +30,8 @@ struct exchange {
     struct bytes left;           /* of the answer, or of the current text of its stream */
     enum stream_outcome outcome; /* what follows after `left` */
     uint64_t sent_ms;            /* when the client last took a part of the answer */
+    bool is_lending;             /* the output refers to its answer, so it is in `lending` */
+    bool is_closed;              /* meanwhile */
 };
 
 TAILQ_HEAD(exchange_list, exchange);
@@ -37,11 +39,12 @@ TAILQ_HEAD(exchange_list, exchange);
 struct http2 {
     struct connection *connection;
     nghttp2_session *session;
-    struct exchange_list open, ready;
+    struct exchange_list open, ready, lending;
     struct exchange *heading; /* its header fields are arriving, or NULL */
     uint64_t heading_ms;
 
     struct buffer unsent; /* frames for which the socket had no space */
+    size_t copied_bytes;  /* of long bodies, in this turn */
     bool must_send;       /* something was received in this turn */
     bool has_greeted;     /* its SETTINGS are no longer held back (server_set_shy) */
     bool has_answered;    /* a request, since the last check */
@@ -64,7 +67,8 @@ void http2_say_goodbye(struct http2 *http2, int32_t last_id);
 
 /* The header fields of a new request follow. */
 void exchange_begin(struct http2 *http2, int32_t id);
-/* The stream was closed. */
+/* The stream was closed. exchange_end follows, at once or in exchange_on_written. */
+void exchange_on_closed(struct exchange *exchange);
 void exchange_end(struct exchange *exchange);
 
 /* Name and value end with a NUL that does not count. */
@@ -79,8 +83,10 @@ void exchange_wake(struct request *request);
 void exchange_continue(struct exchange *exchange);
 /* Renders the next text of its stream. */
 void exchange_render(struct request *request);
-/* Moves the next bytes of the answer into the buffer. */
-void exchange_take(struct exchange *exchange, size_t length, struct buffer *into);
+/* Returns the next bytes of the answer, which remain until exchange_on_written. */
+struct bytes exchange_take(struct exchange *exchange, size_t length);
+/* The output of the connection was sent or copied. */
+void exchange_on_written(struct http2 *http2);
 void exchange_on_answered(struct exchange *exchange);
 uint64_t exchange_unread_ms(const struct request *request);
 void exchange_abort(struct request *request, bool is_canceled);

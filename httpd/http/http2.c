@@ -3,6 +3,7 @@
 #include "httpd/http/http2.h"
 
 #include "httpd/http/exchange.h"
+#include "httpd/http/output.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 #define FRAME_HEAD_BYTES 9u
 
 /* What is sent next. All connections use it in turn. */
-static struct buffer output;
+static struct output output;
 
 uint64_t http2_now_ms(const struct http2 *http2)
 {
@@ -123,6 +124,9 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     (void)flags;
     http2->empty_frames -= http2->empty_frames > 0;
     (void)nghttp2_session_consume_connection(session, length);
+    if (exchange && !exchange->is_served &&
+        exchange->body_bytes + length >= HTTPD_LARGE_WRITE_BYTES)
+        http2->copied_bytes += length;
     if (exchange)
         exchange_add_body(exchange, (struct bytes){bytes, length});
     return 0;
@@ -177,7 +181,7 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
     struct exchange *exchange = find(session, id);
     (void)code, (void)context;
     if (exchange)
-        exchange_end(exchange);
+        exchange_on_closed(exchange);
     return 0;
 }
 
@@ -195,20 +199,24 @@ static bool use(struct http2 *http2, const uint8_t *bytes, size_t length)
     return used == (ssize_t)length;
 }
 
-/* Returns false if the connection is broken. */
+/* Returns false if the connection is broken. Long bodies are only copied, so a turn takes more of them. */
 static bool receive(struct http2 *http2)
 {
     static uint8_t received[HTTPD_INPUT_BYTES_MAX];
     struct connection *connection = http2->connection;
-    for (size_t total = 0; connection->is_readable && total < sizeof(received);) {
+    size_t total = 0;
+    http2->copied_bytes = 0;
+    while (connection->is_readable && total - http2->copied_bytes < sizeof(received) &&
+           total < HTTPD_STREAM_WINDOW_BYTES) {
+        size_t copied_bytes = http2->copied_bytes;
         ssize_t count = channel_receive(&connection->channel, received, sizeof(received));
-        connection->is_readable = channel_has_received(&connection->channel);
-        if (count == -EAGAIN)
-            continue;
-        if (count <= 0 || !use(http2, received, (size_t)count))
+        if (count != -EAGAIN && (count <= 0 || !use(http2, received, (size_t)count)))
             return false;
-        total += (size_t)count;
+        total += count > 0 ? (size_t)count : 0;
+        connection->is_readable =
+            channel_has_received(&connection->channel) || http2->copied_bytes > copied_bytes;
     }
+    connection->is_readable = channel_has_received(&connection->channel);
     return true;
 }
 
@@ -219,9 +227,9 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
                         size_t length, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)frame, (void)context;
-    buffer_append(&output, head, FRAME_HEAD_BYTES);
-    exchange_take(source->ptr, length, &output);
-    return output.length < HTTPD_OUTPUT_BYTES_SOFT ? 0 : NGHTTP2_ERR_PAUSE;
+    output_copy(&output, (struct bytes){head, FRAME_HEAD_BYTES});
+    output_borrow(&output, exchange_take(source->ptr, length));
+    return output.bytes < HTTPD_OUTPUT_BYTES_SOFT ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
@@ -258,40 +266,55 @@ static bool fill_output(struct http2 *http2)
 {
     const uint8_t *frame;
     ssize_t length = 1;
-    output.length = 0;
-    while (length > 0 && output.length < HTTPD_OUTPUT_BYTES_SOFT) {
+    output_begin(&output);
+    while (length > 0 && output.bytes < HTTPD_OUTPUT_BYTES_SOFT) {
         length = nghttp2_session_mem_send(http2->session, &frame);
         if (length > 0)
-            buffer_append(&output, frame, (size_t)length);
+            output_copy(&output, (struct bytes){frame, (size_t)length});
     }
-    if (output.length >= HTTPD_PING_BYTES && loop_timer_is_set(&http2->ping_timer))
+    output_finish(&output);
+    if (output.bytes >= HTTPD_PING_BYTES && loop_timer_is_set(&http2->ping_timer))
         confirm_ping(http2);
     return length >= 0;
 }
 
-/* Sends the content of the buffer. What the socket does not take is in `unsent` afterwards. */
-static bool transmit(struct http2 *http2, struct buffer *from)
+/* Shortens the parts by what the socket takes. Returns false if the connection is broken. */
+static bool transmit(struct http2 *http2, struct iovec *parts, unsigned count)
 {
     struct connection *connection = http2->connection;
-    size_t sent = 0;
-    while (sent < from->length && !connection->is_blocked) {
-        const struct iovec part = {from->bytes + sent, from->length - sent};
-        ssize_t count = channel_send(&connection->channel, &part, 1);
-        connection->is_blocked = count == -EAGAIN;
-        if (count < 0 && !connection->is_blocked)
-            return false;
-        sent += count > 0 ? (size_t)count : 0;
-    }
-    if (sent || from == &output)
+    for (unsigned done = 0; done < count;) {
+        ssize_t sent = channel_send(&connection->channel, parts + done, count - done);
+        connection->is_blocked = sent == -EAGAIN;
+        if (sent < 0)
+            return connection->is_blocked;
+        done += channel_drop_sent(parts + done, count - done, (size_t)sent);
         http2->sent_ms = http2_now_ms(http2);
-    from->length -= sent;
-    if (from == &output)
-        buffer_append(&http2->unsent, from->bytes + sent, from->length);
-    else if (from->length)
-        memmove(from->bytes, from->bytes + sent, from->length);
-    else
-        buffer_free(from);
+    }
     return true;
+}
+
+static bool send_unsent(struct http2 *http2)
+{
+    struct buffer *unsent = &http2->unsent;
+    struct iovec rest = {unsent->bytes, unsent->length};
+    bool is_sound = transmit(http2, &rest, 1);
+    memmove(unsent->bytes, rest.iov_base, rest.iov_len);
+    unsent->length = rest.iov_len;
+    if (!unsent->length)
+        buffer_free(unsent);
+    return is_sound;
+}
+
+/* What the socket does not take is in `unsent` afterwards. */
+static bool send_output(struct http2 *http2)
+{
+    bool is_sound = fill_output(http2) && transmit(http2, output.parts, output.count);
+    if (http2->connection->is_blocked) {
+        http2->sent_ms = http2_now_ms(http2);
+        output_keep_rest(&output, &http2->unsent);
+    }
+    exchange_on_written(http2);
+    return is_sound;
 }
 
 void http2_say_goodbye(struct http2 *http2, int32_t last_id)
@@ -351,15 +374,13 @@ static enum http2_outcome send_frames(struct http2 *http2)
     http2->has_greeted = true;
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
         continue_ready(http2);
-        if (http2->unsent.length && !transmit(http2, &http2->unsent))
+        if (http2->unsent.length && !connection->is_blocked && !send_unsent(http2))
             return HTTP2_BROKEN;
         if (connection->is_blocked)
             return HTTP2_WAIT;
-        if (!fill_output(http2))
+        if (!send_output(http2))
             return HTTP2_BROKEN;
-        bool has_frames = output.length > 0;
-        if (has_frames && !transmit(http2, &output))
-            return HTTP2_BROKEN;
+        bool has_frames = output.bytes > 0;
         if (!has_frames && !must_leave(http2))
             return is_over(http2) ? HTTP2_END : HTTP2_WAIT;
         if (!has_frames)
@@ -535,6 +556,7 @@ static void begin(struct connection *connection)
     connection->http2 = http2;
     TAILQ_INIT(&http2->open);
     TAILQ_INIT(&http2->ready);
+    TAILQ_INIT(&http2->lending);
     http2->received_ms = http2->sent_ms = http2_now_ms(http2);
     if (open_session(http2))
         memory_fail(0); /* there is no other reason */

@@ -14,7 +14,7 @@
 #define HTTPD_DETAIL_BYTES_MAX 512u /* the text of an error answer; truncated */
 
 /* What is received at once. A client that sends its next requests early can fill this much memory; the
- * rest waits in its socket. */
+ * rest waits in its socket. With HTTP/2, a turn takes long bodies up to HTTPD_STREAM_WINDOW_BYTES. */
 #define HTTPD_INPUT_BYTES_MAX (32u << 10)
 
 /* How long a client may take for the TLS handshake, for the head after its first byte, and for the body: a fixed time plus

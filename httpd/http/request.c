@@ -5,11 +5,10 @@
 #include "httpd/http/connection.h"
 #include "httpd/http/stream.h"
 
-#include <arpa/inet.h>
 #include <assert.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* ---- the state ---- */
 
@@ -208,6 +207,7 @@ static void reset(struct request *request)
     request->started_us = clock_monotonic_us();
     trace_begin(&request->trace, loop_now_ms(request->server->loop));
     request->token = 0;
+    request->message_bytes = 0;
     request->knowledge = KNOWLEDGE_LOCAL;
     request->limit = OVERRUN_NONE;
     request->claim =
@@ -334,7 +334,8 @@ static int admit_body(const struct request *request, struct problem *problem)
 static void reserve_body(struct request *request, size_t length)
 {
     struct buffer *body = &request->body;
-    size_t announced = request->body_start + request->head.content_length;
+    size_t announced =
+        request->body_start + MAX(request->head.content_length, request->message_bytes);
     size_t soon = 8 * (body->length + length);
     size_t expected = announced < soon ? announced : soon;
     if (body->length + length > body->capacity && expected > body->length)
@@ -481,7 +482,7 @@ uint8_t *request_body_space(struct request *request, size_t bytes_left, size_t *
 }
 
 /* A message of gRPC begins with a flag and its length, so it can be refused before it arrives. */
-static size_t announced_bytes(const struct request *request, const uint8_t *bytes, size_t length)
+static size_t announced_bytes(struct request *request, const uint8_t *bytes, size_t length)
 {
     uint8_t prefix[5];
     size_t known = request->body.length;
@@ -489,8 +490,8 @@ static size_t announced_bytes(const struct request *request, const uint8_t *byte
         return length;
     for (size_t i = 0; i < sizeof(prefix); i++)
         prefix[i] = i < known ? request->body.bytes[i] : bytes[i - known];
-    size_t rest = sizeof(prefix) + __builtin_bswap32(wire_load_u32(prefix + 1)) - known;
-    return rest > length ? rest : length;
+    request->message_bytes = sizeof(prefix) + __builtin_bswap32(wire_load_u32(prefix + 1));
+    return MAX(request->message_bytes - known, length);
 }
 
 bool request_add_body(struct request *request, const uint8_t *bytes, size_t length)
@@ -616,39 +617,6 @@ void request_use_body(struct request *request, size_t length)
 }
 
 /* ---- for the module that serves the request ---- */
-
-bool request_is_encrypted(const struct request *request)
-{
-    return request->connection->channel.tls != NULL;
-}
-
-bool request_is_disconnected(const struct request *request)
-{
-    struct pollfd socket = {.fd = request->connection->channel.fd, .events = POLLRDHUP};
-    return poll(&socket, 1, 0) > 0;
-}
-
-bool request_is_stalled(const struct request *request)
-{
-    const struct connection *connection = request->connection;
-    if (connection->http2)
-        return request->server->http2->unread_ms(request) >= HTTPD_STALL_MS;
-    return connection->state == CONNECTION_ANSWERING && connection->is_blocked &&
-           loop_now_ms(request->server->loop) >= connection->taken_ms + HTTPD_STALL_MS;
-}
-
-const char *request_address(const struct request *request, char into[INET6_ADDRSTRLEN])
-{
-    return request_format_address(&request->address, into);
-}
-
-const char *request_format_address(const struct in6_addr *client, char into[INET6_ADDRSTRLEN])
-{
-    if (IN6_IS_ADDR_V4MAPPED(client))
-        return inet_ntop(AF_INET, client->s6_addr + 12, into, INET6_ADDRSTRLEN);
-    return IN6_IS_ADDR_UNSPECIFIED(client) ? "local"
-                                           : inet_ntop(AF_INET6, client, into, INET6_ADDRSTRLEN);
-}
 
 void request_set_data(struct request *request, void *data, void (*free_data)(void *data))
 {

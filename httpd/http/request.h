@@ -102,8 +102,9 @@ struct request {
     /* Set by the route before it answers with an error, if it has done nothing. HTTP/2 then sends GOAWAY and
      * REFUSED_STREAM instead, after which clients retry any request (server_set_diverting). */
     bool is_sent_away;
-    struct buffer body; /* complete when the route's `serve` is called */
-    size_t body_start;  /* the body follows what the route has put there; usually 0 */
+    struct buffer body;   /* complete when the route's `serve` is called */
+    size_t body_start;    /* the body follows what the route has put there; usually 0 */
+    size_t message_bytes; /* that the body of a gRPC call has announced; 0: unknown */
     bool has_whole_body;
     /* Set by a route with `is_stream` if the body is not complete: called when more of it has
      * arrived, and at its end. It passes what it has used to request_use_body. If it leaves more than

@@ -1,52 +1,10 @@
 #include "httpd/etcd/kv/check.h"
 
 #include "httpd/backend/auth/access.h"
+#include "httpd/etcd/kv/duplicates.h"
 #include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/etcd/txn/steps.h"
-
-static bool meets_any(const struct etcd_request_op *op, const struct etcd_request_op *list,
-                      size_t count);
-
-/* Whether both write the same key. As with etcd, two deletions may, and transactions in the list count
- * with all that they could do. */
-static bool meets(const struct etcd_request_op *a, const struct etcd_request_op *b)
-{
-    const struct etcd_txn_request *txn = b->request_txn;
-    if (txn)
-        return meets_any(a, txn->success, txn->success_count) ||
-               meets_any(a, txn->failure, txn->failure_count);
-    if (a->request_txn || (!a->request_put && b->request_put))
-        return meets(b, a);
-    return a->request_put &&
-           write_intersects(b, &(struct etcd_range_request){.key = a->request_put->key});
-}
-
-static bool meets_any(const struct etcd_request_op *op, const struct etcd_request_op *list,
-                      size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (meets(op, &list[i]))
-            return true;
-    return false;
-}
-
-static bool has_duplicate(const struct etcd_txn_request *txn);
-
-static bool list_has_duplicate(const struct etcd_request_op *list, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (meets_any(&list[i], list, i) ||
-            (list[i].request_txn && has_duplicate(list[i].request_txn)))
-            return true;
-    return false;
-}
-
-static bool has_duplicate(const struct etcd_txn_request *txn)
-{
-    return list_has_duplicate(txn->success, txn->success_count) ||
-           list_has_duplicate(txn->failure, txn->failure_count);
-}
 
 const struct etcd_error *txn_check_put(const struct call *call, const struct etcd_put_request *put)
 {
@@ -122,5 +80,5 @@ static const struct etcd_error *check_parts(const struct txn_call *call,
 const struct etcd_error *check_txn(const struct txn_call *call, const struct etcd_txn_request *txn)
 {
     const struct etcd_error *error = check_parts(call, txn);
-    return !error && has_duplicate(txn) ? &etcd_duplicate_key : error;
+    return !error && duplicates_exist(txn) ? &etcd_duplicate_key : error;
 }

@@ -288,6 +288,7 @@ void call_answer(struct call *call, const struct schema *schema, const void *ans
         return;
     }
     struct buffer body = {0};
+    (void)buffer_reserve(&body, FRAME_GRPC_HEAD_BYTES + schema->protobuf_bytes(answer));
     size_t begin = frame_begin(call->encoding, false, &body);
     message_encode(schema, call->encoding, answer, &body);
     frame_end(call->encoding, false, &body, begin);

@@ -3,8 +3,6 @@
 #include <endian.h>
 #include <string.h>
 
-#define HEAD_BYTES 5u /* of a message in gRPC */
-
 static const struct etcd_error
     too_large = {ETCD_RESOURCE_EXHAUSTED,
                  "the message is larger than the limit of 65536 bytes for streams",
@@ -26,7 +24,7 @@ static const struct etcd_error *next_of_grpc(const struct request *request, stru
                                              struct bytes *ret_message)
 {
     const char *coding = request->head.message_encoding;
-    if (rest->length < HEAD_BYTES)
+    if (rest->length < FRAME_GRPC_HEAD_BYTES)
         return NULL;
     if (rest->bytes[0] == 1 && coding && strcmp(coding, "identity") != 0)
         return &etcd_compressed;
@@ -37,9 +35,9 @@ static const struct etcd_error *next_of_grpc(const struct request *request, stru
     size_t message_bytes = be32toh(big_endian);
     if (request->route->is_stream && message_bytes > ETCD_STREAM_MESSAGE_BYTES_MAX)
         return &too_large;
-    if (rest->length - HEAD_BYTES < message_bytes)
+    if (rest->length - FRAME_GRPC_HEAD_BYTES < message_bytes)
         return NULL;
-    (void)take(rest, HEAD_BYTES);
+    (void)take(rest, FRAME_GRPC_HEAD_BYTES);
     *ret_message = take(rest, message_bytes);
     return NULL;
 }
@@ -94,7 +92,8 @@ size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into)
 {
     size_t begin = into->length;
     if (encoding == ENCODING_PROTOBUF)
-        buffer_append(into, "\0\0\0\0", HEAD_BYTES); /* the length follows in frame_end */
+        buffer_append(into, "\0\0\0\0",
+                      FRAME_GRPC_HEAD_BYTES); /* the length follows in frame_end */
     else if (is_stream)
         buffer_append(into, "{\"result\":", 10);
     return begin;
@@ -109,7 +108,7 @@ static void set_length(struct buffer *into, size_t begin, uint32_t length)
 void frame_end(enum encoding encoding, bool is_stream, struct buffer *into, size_t begin)
 {
     if (encoding == ENCODING_PROTOBUF)
-        set_length(into, begin, (uint32_t)(into->length - begin - HEAD_BYTES));
+        set_length(into, begin, (uint32_t)(into->length - begin - FRAME_GRPC_HEAD_BYTES));
     else if (is_stream)
         buffer_append(into, "}\n", 2);
 }

@@ -10,6 +10,8 @@
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/request.h"
 
+#define FRAME_GRPC_HEAD_BYTES 5u
+
 /* Takes the next message from the beginning of `rest`, which is what has arrived of the request's body
  * and was not used yet. ret_message->bytes is NULL if there is no complete one. Returns NULL, or the
  * error with which the call ends. */

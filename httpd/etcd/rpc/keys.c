@@ -31,6 +31,8 @@ bool keys_contain(struct bytes key, struct bytes range_end, struct bytes other)
 
 void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMIT_KEY_BYTES_CAP])
 {
+    if (key->length <= LIMIT_KEY_BYTES_CAP && range_end->length <= LIMIT_KEY_BYTES_CAP)
+        return;
     if (key->length > LIMIT_KEY_BYTES_CAP && keys_are_one(*range_end))
         *range_end = *key;
     struct scan_open range = keys_range(*key, *range_end);
@@ -43,10 +45,11 @@ void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMI
 const struct etcd_error *keys_check_access(struct request *request, uint8_t right, struct bytes key,
                                            struct bytes range_end)
 {
-    struct scan_open range = keys_range(key, range_end);
     struct problem problem;
-    int status = keys_are_one(range_end)
-                     ? access_check_key(request, right, key.bytes, key.length, &problem)
-                     : access_check_range(request, right, &range, &problem);
-    return status ? &etcd_no_permission : NULL;
+    if (keys_are_one(range_end))
+        return access_check_key(request, right, key.bytes, key.length, &problem)
+                   ? &etcd_no_permission
+                   : NULL;
+    struct scan_open range = keys_range(key, range_end);
+    return access_check_range(request, right, &range, &problem) ? &etcd_no_permission : NULL;
 }

@@ -112,8 +112,9 @@ static void answer_with_stream(struct splice *splice)
 }
 
 /* A short response leaves in one piece, with the others of this turn. */
-static void answer_at_once(struct splice *splice)
+static void answer_at_once(struct splice *splice, size_t message_bytes)
 {
+    (void)buffer_reserve(&splice->out.text, FRAME_GRPC_HEAD_BYTES + message_bytes);
     while (add_piece(splice) == STREAM_TEXT)
         continue;
     call_answer_encoded(splice->call, &splice->out.text);
@@ -139,7 +140,7 @@ void splice_answer(struct call *call, const struct schema *schema, const void *r
         request_overrun(call->request, OVERRUN_RESPONSE_SIZE);
         call_fail(call, call->write.kind ? etcd_error_of_status(PROTO_STATUS_UNKNOWN) : &too_large);
     } else if (is_complete && length <= LIMIT_SCAN_CHUNK_BYTES_SOFT) {
-        answer_at_once(splice);
+        answer_at_once(splice, length);
     } else {
         answer_with_stream(splice);
         return;

@@ -23,19 +23,6 @@ struct selection operation_selection(const struct etcd_request_op *op)
                               .field = gap_field(&etcd_delete_range_response_schema)};
 }
 
-bool write_intersects(const struct etcd_request_op *write, const struct etcd_range_request *range)
-{
-    const struct etcd_delete_range_request *deletion = write->request_delete_range;
-    if (write->request_put)
-        return keys_contain(range->key, range->range_end, write->request_put->key);
-    if (!deletion)
-        return false;
-    /* Either range may be empty. Otherwise, the intersection begins with the later start. */
-    struct bytes start = bytes_compare(range->key, deletion->key) > 0 ? range->key : deletion->key;
-    return keys_contain(range->key, range->range_end, start) &&
-           keys_contain(deletion->key, deletion->range_end, start);
-}
-
 static bool is_open_ended(const struct etcd_request_op *op)
 {
     return (op->request_range && !keys_are_one(op->request_range->range_end)) ||

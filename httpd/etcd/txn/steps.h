@@ -51,5 +51,3 @@ void steps_set(struct txn_call *call, steps_fn *fn, void *context);
 bool operation_returns_records(const struct etcd_request_op *op);
 /* These records, without their revision unless the request has one. */
 struct selection operation_selection(const struct etcd_request_op *op);
-/* Whether the write changes a key of the range. */
-bool write_intersects(const struct etcd_request_op *write, const struct etcd_range_request *range);

@@ -11,13 +11,14 @@ fuzz_backend = shared_library('fuzz_backend', 'backend.c', 'bus.c', 'world.c', l
 
 small_front = static_library('small_front', 'call.c', 'client.c', 'main.c', 'model.c',
   top / 'httpd/backend/reads/parts.c', top / 'httpd/backend/reads/views.c', top / 'httpd/http/budget.c',
-  top / 'httpd/http/connection.c', top / 'httpd/http/request.c', dependencies: http2_dep, kwargs: small)
+  top / 'httpd/http/connection.c', top / 'httpd/http/request.c', top / 'httpd/http/request_client.c',
+  dependencies: http2_dep, kwargs: small)
 
 foreach name, parts : {
   'httpd': [httpd_dep, []],
   'etcdd': [etcd_dep, [top / 'httpd/http/exchange.c', top / 'httpd/http/http2.c', top / 'httpd/etcd/rpc/fetch.c',
     top / 'httpd/etcd/rpc/selection.c', top / 'httpd/etcd/rpc/splice.c', top / 'httpd/etcd/rpc/window.c',
-    top / 'httpd/etcd/txn/evaluation.c', top / 'httpd/etcd/kv/range.c']],
+    top / 'httpd/etcd/txn/evaluation.c', top / 'httpd/etcd/kv/range.c', top / 'httpd/http/output.c']],
 }
   fuzz_front = executable('fuzz_' + name, name + '.c', parts[1], link_whole: small_front,
     link_with: fuzz_backend, dependencies: [parts[0], nghttp2],

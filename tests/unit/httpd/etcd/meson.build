@@ -1,5 +1,7 @@
 test('test_codec', executable('test_codec', 'test_codec.c', dependencies: [etcd_codec_dep, check],
   implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
+test('test_duplicates', executable('test_duplicates', 'test_duplicates.c', dependencies: [etcd_dep, check],
+  implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 
 convert = executable('convert', 'convert.c', dependencies: etcd_codec_dep, implicit_include_directories: false)
 test('etcd_messages', find_program('messages.py'), args: convert, suite: ['unit', 'httpd'], timeout: 120)

@@ -3,10 +3,12 @@
 
 #include "httpd/backend/front.h"
 #include "httpd/http/exchange.h"
+#include "httpd/http/output.h"
 #include "tests/unit/httpd/http/http2_routes.h"
 #include "tests/unit/httpd/http2_client.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -170,6 +172,41 @@ START_TEST(test_http2_large_bodies_in_both_directions)
 END_TEST
 
 /* ---- streams ---- */
+
+/* The output refers to responses that end before it is written. Freed memory is overwritten here. */
+START_TEST(test_http2_responses_share_writes_and_survive_a_full_socket)
+{
+    enum { CALLS = 400, BYTES_MAX = 150000 };
+    static const size_t sizes[] = {1, OUTPUT_BORROWED_BYTES_MIN - 1, 16384, 16385, BYTES_MAX};
+    static struct http2_call calls[CALLS];
+    static uint8_t text[CALLS + BYTES_MAX];
+    size_t lengths[CALLS];
+    (void)mallopt(M_PERTURB, 0x55);
+    for (size_t i = 0; i < sizeof(text); i++)
+        text[i] = (uint8_t)(i % 251);
+    begin(BIG_BYTES);
+    ck_assert_int_eq(nghttp2_session_set_local_window_size(client.session, 0, 0, BIG_BYTES), 0);
+    HTTP2_WAIT_FOR(&client, nghttp2_session_get_remote_window_size(client.session) ==
+                                HTTPD_CONNECTION_WINDOW_BYTES);
+    client.is_deaf = true;
+    for (unsigned i = 0; i < CALLS; i++) {
+        lengths[i] = i < 80 ? sizes[i % 5] : OUTPUT_BORROWED_BYTES_MIN; /* the most parts */
+        http2_call_open(&calls[i], &client, "/test/echo", NULL);
+        http2_call_send(&calls[i], text + i, lengths[i], true);
+        if (i == 79)
+            HTTP2_WAIT_FOR(&client, connection_of_client()->unsent.length);
+    }
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count >= CALLS - 80);
+    client.is_deaf = false;
+    HTTP2_WAIT_FOR(&client, client.ended == CALLS && !response_bytes());
+    for (unsigned i = 0; i < CALLS; i++) {
+        ck_assert(
+            !bytes_compare(buffer_bytes(&calls[i].answer), (struct bytes){text + i, lengths[i]}));
+        http2_call_free(&calls[i]);
+    }
+    end();
+}
+END_TEST
 
 START_TEST(test_http2_stream_answers_while_its_body_arrives)
 {
@@ -617,6 +654,7 @@ END_TEST
 
 UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers_follow_the_body,
           test_http2_large_bodies_in_both_directions,
+          test_http2_responses_share_writes_and_survive_a_full_socket,
           test_http2_stream_answers_while_its_body_arrives,
           test_http2_long_answers_continue_after_the_requests_of_others,
           test_http2_client_waits_for_a_route_that_takes_nothing,
