@@ -7,6 +7,7 @@
 #include "storaged/serve/old_keys.h"
 #include "storaged/store/lineage.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 struct reads {
@@ -38,7 +39,7 @@ static void read_fill(struct reads *reads, const struct memtable_load *load,
                       struct read_record *record)
 {
     *record = (struct read_record){.status = PROTO_STATUS_OK};
-    if (reads->reply.length > LIMIT_BATCH_BYTES_SOFT) {
+    if (reads->reply.length > LIMIT_BATCH_BYTES_SOFT || load->code == -EAGAIN) {
         record->status = PROTO_STATUS_AGAIN;
     } else if (load->code) {
         store_log_damage(reads->store);
@@ -85,7 +86,7 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
         loads[count++].key = (struct bytes){key.key, key.key_bytes};
     bool has_space = reads->reply.length <= LIMIT_BATCH_BYTES_SOFT;
     if (count && has_space) /* otherwise read_fill says AGAIN */
-        store_get_many(reads->store, loads, count);
+        store_get_many(reads->store, loads, count, LIMIT_BATCH_BYTES_SOFT - reads->reply.length);
     for (unsigned i = 0; i < count; i++) {
         struct read_record record;
         read_fill(reads, &loads[i], &record);
@@ -106,7 +107,7 @@ static size_t scout_get(struct store *store, struct bytes key, bool with_lineage
 {
     struct memtable_load load = {.key = key};
     struct lineages lineages = lineages_now(store);
-    store_get_many(store, &load, 1);
+    store_get_many(store, &load, 1, SIZE_MAX);
     if (load.record.revision && with_lineage)
         (void)lineage_read(&lineages, &load.record, &(struct lineage){0});
     return load.record.value.length;

@@ -294,9 +294,10 @@ int store_get(struct store *store, struct bytes key, struct tree_record *ret_rec
     return path.found ? memtable_load(&store->memtable, &path, ret_record) : STORE_NOT_FOUND;
 }
 
-void store_get_many(struct store *store, struct memtable_load *loads, unsigned count)
+void store_get_many(struct store *store, struct memtable_load *loads, unsigned count,
+                    size_t bytes_soft)
 {
-    memtable_load_many(&store->memtable, loads, count);
+    memtable_load_many(&store->memtable, loads, count, bytes_soft);
 }
 
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record)

@@ -134,7 +134,8 @@ enum store_outcome {
  * STORE_NOT_FOUND or -EBADMSG. */
 int store_get(struct store *store, struct bytes key, struct tree_record *ret_record);
 /* Reads up to MEMTABLE_LOADS_MAX keys at once. */
-void store_get_many(struct store *store, struct memtable_load *loads, unsigned count);
+void store_get_many(struct store *store, struct memtable_load *loads, unsigned count,
+                    size_t bytes_soft);
 
 /* Opens a read view of the current state, including the history. -EBUSY: too many views are open. */
 int store_view(struct store *store, uint64_t deadline_ms, struct view **ret_view);

@@ -225,8 +225,9 @@ static void group_add(struct group *group, struct memtable_load *load)
     group->loads[group->count++] = load;
 }
 
-static void group_load(struct group *group, struct tree *tree)
+static void group_load(struct group *group, struct tree *tree, size_t bytes_soft)
 {
+    size_t bytes = 0;
     tree_search_many(tree, group->searches, group->count);
     for (unsigned i = 0; i < group->count; i++) {
         const struct tree_search *search = &group->searches[i];
@@ -234,11 +235,15 @@ static void group_load(struct group *group, struct tree *tree)
         load->code = search->code;
         load->found = !search->code && search->path.found;
         if (load->found)
-            load->code = tree_load(tree, &search->path, &load->record);
+            load->code =
+                bytes > bytes_soft ? -EAGAIN : tree_load(tree, &search->path, &load->record);
+        if (load->found && !load->code)
+            bytes += load->record.value.length;
     }
 }
 
-void memtable_load_many(struct memtable *memtable, struct memtable_load *loads, unsigned count)
+void memtable_load_many(struct memtable *memtable, struct memtable_load *loads, unsigned count,
+                        size_t bytes_soft)
 {
     struct group recent, others;
     uint64_t hashes[MEMTABLE_LOADS_MAX];
@@ -253,11 +258,11 @@ void memtable_load_many(struct memtable *memtable, struct memtable_load *loads, 
             memtable_has_records(memtable) && key_filter_may_have(&memtable->filter, hashes[i]);
         group_add(may_be_recent ? &recent : &others, &loads[i]);
     }
-    group_load(&recent, &memtable->table);
+    group_load(&recent, &memtable->table, SIZE_MAX); /* it has no large values */
     for (unsigned i = 0; i < recent.count; i++)
         if (!recent.loads[i]->code && !recent.loads[i]->found)
             group_add(&others, recent.loads[i]);
-    group_load(&others, memtable->keys);
+    group_load(&others, memtable->keys, bytes_soft);
 }
 
 /* ---- changes ---- */

@@ -64,15 +64,16 @@ int memtable_load(struct memtable *memtable, const struct memtable_path *path,
                   struct tree_record *ret_record);
 
 /* Searches and loads up to MEMTABLE_LOADS_MAX keys at once, which is several times faster in a large
- * tree (tree_search_many). */
+ * tree (tree_search_many). Once the values exceed `bytes_soft`, no further ones are loaded. */
 #define MEMTABLE_LOADS_MAX 16u
 struct memtable_load {
     struct bytes key;
-    int code; /* -EBADMSG: a page is damaged */
+    int code; /* -EBADMSG: a page is damaged; -EAGAIN: it was not loaded */
     bool found;
     struct tree_record record; /* if it was found */
 };
-void memtable_load_many(struct memtable *memtable, struct memtable_load *loads, unsigned count);
+void memtable_load_many(struct memtable *memtable, struct memtable_load *loads, unsigned count,
+                        size_t bytes_soft);
 
 static inline bool memtable_has_records(const struct memtable *memtable)
 {

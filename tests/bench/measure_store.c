@@ -284,7 +284,7 @@ static void get_some(uint64_t keys)
         make_key(bytes[i], random_next() % keys);
         loads[i].key = (struct bytes){bytes[i], KEY_BYTES};
     }
-    store_get_many(store, loads, MEMTABLE_LOADS_MAX);
+    store_get_many(store, loads, MEMTABLE_LOADS_MAX, SIZE_MAX);
     for (unsigned i = 0; i < MEMTABLE_LOADS_MAX; i++)
         if (loads[i].code || !loads[i].found)
             exit(EXIT_FAILURE);

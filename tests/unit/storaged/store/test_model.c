@@ -168,7 +168,7 @@ static void compare_gets(struct store *store)
         count = count < KEYS - first ? count : KEYS - first;
         for (unsigned i = 0; i < count; i++)
             loads[i].key = (struct bytes){rows[first + i].key, rows[first + i].key_bytes};
-        store_get_many(store, loads, count);
+        store_get_many(store, loads, count, SIZE_MAX);
         for (unsigned i = 0; i < count; i++)
             compare_get(first + i,
                         loads[i].code || loads[i].found ? loads[i].code : STORE_NOT_FOUND,

@@ -327,6 +327,26 @@ START_TEST(test_pager_plain_runs_end_with_zeros)
 }
 END_TEST
 
+START_TEST(test_pager_verifies_no_value_beyond_a_batch)
+{
+    struct memtable_load loads[8];
+    enter_folder();
+    struct store *store = open_store_without_history();
+    for (unsigned i = 0; i < 8; i++) {
+        loads[i].key = (struct bytes){(const uint8_t *)&"abcdefgh"[i], 1};
+        (void)put(store, loads[i].key.bytes, 1, value, 20000);
+    }
+    checkpoint(store);
+    pager_release_verified(store_pager(store), 0);
+    store_get_many(store, loads, 8, 30000);
+    for (unsigned i = 0; i < 8; i++)
+        ck_assert_int_eq(loads[i].code, i < 2 ? 0 : -EAGAIN);
+    ck_assert_uint_eq(pager_verified_pages(store_pager(store)), 1 + 2 * 5);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 /* A file must be readable on a processor with other instructions. */
 START_TEST(test_pager_value_hash_is_xxh3_on_every_processor)
 {
@@ -479,7 +499,8 @@ UNIT_MAIN("pager", test_pager_damaged_byte_is_never_returned_as_data,
           test_pager_damaged_free_map_is_derived_from_the_tree,
           test_pager_both_metas_damaged_or_newer_version_is_refused_untouched,
           test_pager_format_golden, test_pager_plain_runs_begin_when_all_members_need_this_release,
-          test_pager_plain_runs_end_with_zeros, test_pager_value_hash_is_xxh3_on_every_processor,
+          test_pager_plain_runs_end_with_zeros, test_pager_verifies_no_value_beyond_a_batch,
+          test_pager_value_hash_is_xxh3_on_every_processor,
           test_pager_directory_or_fifo_in_the_way_is_refused,
           test_pager_truncated_file_of_an_open_store_is_reported,
           test_pager_large_file_consists_of_huge_pages, test_pager_large_values_need_no_huge_pages)
