@@ -10,7 +10,8 @@
 
 #define HEAP_PERIOD_MS 10000u
 #define HEAP_QUIET_PERIODS 3u
-#define HEAP_SPARE_BYTES (8u << 20) /* the batches in flight */
+#define HEAP_SPARE_BYTES                                                                           \
+    (8u << 20) /* the batches in flight, or the pieces of two pages of a list */
 
 void heap_trim_after_bursts(struct loop *loop);
 /* Until then, lets malloc keep HEAP_SPARE_BYTES of free memory. Pages that it returns and needs again

@@ -2,9 +2,6 @@
 #include "httpd/backend/program.h"
 #include "httpd/etcd/lifecycle.h"
 #include "httpd/etcd/rpc/etcd.h"
-#include "httpd/http/limits.h"
-
-#include <malloc.h>
 
 static const struct config_address *address_of(const struct config *config)
 {
@@ -26,7 +23,5 @@ int main(int argc, char **argv)
         .start = etcd_start,
         .end = etcd_end,
     };
-    (void)mallopt(M_MMAP_THRESHOLD, ETCD_HEAP_SPARE_BYTES / 2);
-    (void)mallopt(M_TRIM_THRESHOLD, ETCD_HEAP_SPARE_BYTES);
     return program_run(&program, &etcd.front, argc, argv);
 }

@@ -268,9 +268,6 @@
  * read again while it is sent. A message of RangeStream stays below what clients accept by default. */
 #define ETCD_RANGE_KEPT_BYTES_SOFT (4u << 20)
 #define ETCD_RANGE_MESSAGE_BYTES_SOFT (1u << 20)
-/* Free memory that malloc keeps. By default, it would return the pieces of each response to the kernel,
- * and the next page of a list would spend a third of its time in page faults. */
-#define ETCD_HEAP_SPARE_BYTES (2 * ETCD_RANGE_KEPT_BYTES_SOFT)
 /* A range that is not sorted by key is read once for each window of about this size. */
 #define ETCD_SORT_WINDOW_BYTES (16u << 20)
 /* The largest message of gRPC. Larger ranges fail, and must be read in pages or with RangeStream. */
