@@ -190,11 +190,11 @@ START_TEST(test_daemon_without_memory_says_so_and_is_started_again)
     static const char *const daemons[] = {"storaged", "raftd", "httpd"};
     static char value[1 << 20];
     char name[32];
-    struct node node;
-    node_new(&node, NULL);
-    node_start(&node);
-    struct client *client = client_new(node.url, 10000);
     for (unsigned i = 0; i < sizeof(daemons) / sizeof(*daemons); i++) {
+        struct node node; /* a new one, because daemons reuse the memory of an earlier value */
+        node_new(&node, NULL);
+        node_start(&node);
+        struct client *client = client_new(node.url, 10000);
         snprintf(name, sizeof(name), "daemon=%s", daemons[i]);
         limit_memory(&node, daemons[i], sizeof(value));
         NODE_WAIT(&node,
@@ -209,9 +209,9 @@ START_TEST(test_daemon_without_memory_says_so_and_is_started_again)
         const char *metrics = client_do(client, "GET", "/metrics", NULL, 0, NULL).body;
         const char *restarts = strstr(metrics, "\nconure_daemon_restarts_total{");
         ck_assert_msg(restarts && strstr(restarts, name), "%s", metrics);
+        client_free(client);
+        node_free(&node);
     }
-    client_free(client);
-    node_free(&node);
 }
 END_TEST
 
