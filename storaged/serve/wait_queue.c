@@ -15,6 +15,7 @@ struct waiting {
     struct loop_timer timer;
     struct fetch fetch;
     struct buffer body; /* a copy, because the message is freed before the reply */
+    bool *has_ended;    /* during waiting_add, which copies the body only if the request remains */
 };
 
 struct wait_queue {
@@ -51,6 +52,8 @@ static void waiting_move(struct waiting *waiting, struct waiting_list *to)
 
 static void waiting_free(struct waiting *waiting)
 {
+    if (waiting->has_ended)
+        *waiting->has_ended = true;
     waiting_move(waiting, NULL);
     waiting->queue->waiting_count--;
     loop_timer_cancel(waiting->queue->loop, &waiting->timer);
@@ -148,8 +151,8 @@ static void waiting_add(struct wait_queue *queue, const struct bus_request *requ
                                     .on_ready = waiting_on_fetched,
                                     .context = waiting,
                                     .is_bulk = options->is_bulk};
-    buffer_append(&waiting->body, request->body.at, request->body.left);
-    waiting->request.body = wire_reader_of(waiting->body.bytes, waiting->body.length);
+    bool has_ended = false;
+    waiting->has_ended = &has_ended;
     queue->waiting_count++;
     if (options->is_ordered) {
         waiting_move(waiting, &queue->ordered);
@@ -161,6 +164,11 @@ static void waiting_add(struct wait_queue *queue, const struct bus_request *requ
         loop_timer_set(queue->loop, &waiting->timer, loop_now_ms(queue->loop) + wait_ms,
                        waiting_on_timeout, waiting);
     }
+    if (has_ended)
+        return;
+    waiting->has_ended = NULL;
+    buffer_append(&waiting->body, request->body.at, request->body.left);
+    waiting->request.body = wire_reader_of(waiting->body.bytes, waiting->body.length);
 }
 
 /* An ordered request always has a place, because only raftd's few calls are. */
