@@ -45,6 +45,10 @@ def cells(row: Row, name: str) -> list[str]:
     return [cell(row["stores"][store][name]).replace(" ", "<br>") for store in STORES]
 
 
+def lead(row: Row) -> str:
+    return "**" + cell(method.ratios(row)).replace(" ", "**<br>")
+
+
 def table(caption: str, head: list[str], lines: list[list[str]]) -> str:
     first, *rest = (f"| {' | '.join(each)} |" for each in (head, *lines))
     return "\n".join([caption, "", first, "|---|" + "--:|" * (len(head) - 1), *rest])
@@ -53,8 +57,7 @@ def table(caption: str, head: list[str], lines: list[list[str]]) -> str:
 def warm_table(rows: list[Row]) -> str:
     head = ["workload", "ConureDB, requests/s", "etcd, requests/s", "ratio", "ConureDB, p99 in ms", "etcd, p99 in ms"]
     return table(f"{title(rows[0])}:", head, [
-        [row["workload"], *cells(row, "per_second"), "**" + cell(method.ratios(row)).replace(" ", "**<br>"),
-         *cells(row, "p99_ms")] for row in rows])
+        [row["workload"], *cells(row, "per_second"), lead(row), *cells(row, "p99_ms")] for row in rows])
 
 
 def cpu_table(rows: list[Row]) -> str:
@@ -100,12 +103,15 @@ def large_tables(run: Run) -> dict[str, str]:
 
     def check(name: str, machine: method.Machine) -> list[str]:
         expected = method.predicted(rows[machine._replace(cores=0)][name], machine.cores)
-        return ["**" + cell(method.ratios(rows[machine][name])).replace(" ", "**<br>"),
-                number(statistics.median(expected))]
+        return [lead(rows[machine][name]), number(statistics.median(expected))]
     limits = ["busiest thread, µs", "etcd, µs", "cores to catch up"]
     used = [100 * median(row, "etcd", "used_cores") / machine.cores
             for machine in method.IMITATED for row in rows[machine].values()]
     return {
+        "real": table("Throughput on the real machine:", ["workload", *(
+            text for machine in method.REAL for text in (f"{machine}: ConureDB, requests/s", "ratio"))],
+            [[name, *(text for row in (eight[name], one[name]) for text in (cells(row, "per_second")[0], lead(row)))]
+             for name in eight]),
         "threads": table("CPU time per request, measured without quotas:", ["workload", *(
             text for machine in method.REAL for text in (f"{machine}: {limits[0]}", *limits[1:]))],
             [[name, *limit(eight[name]), *limit(one[name])] for name in eight]),
@@ -123,22 +129,38 @@ def losses(run: Run) -> Iterator[list[str]]:
     warm = [(row, name, f"{row['workload']} ({title(row)}): {text}") for row in rows_of(run, *WARM) for name, text in (
         ("per_second", "requests per second"), ("p99_ms", "p99, ms"), ("cpu_us", "CPU time per request, µs"))]
     files = [(row, "size_mb", f"values of {row['workload']}: file, MB") for row in rows_of(run, "files")]
-    for row, name, text in warm + phase_figures(run, "cold") + phase_figures(run, "quiet") + files:
+    alone = [(row, name, f"{workload}: {text}") for workload, row in large_rows(run, method.Machine(0, 1)).items()
+             if workload.endswith(method.ALONE) for name, text in (("p50_ms", "median, ms"), ("p99_ms", "p99, ms"))]
+    large = [(row, "per_second", f"{row['workload']}: requests per second") for machine in method.REAL
+             for workload, row in large_rows(run, machine).items() if not workload.endswith(method.ALONE)]
+    for row, name, text in warm + large + alone + phase_figures(run, "cold") + phase_figures(run, "quiet") + files:
         pairs = list(zip(*(row["stores"][store][name] for store in STORES)))
         if lost := sum(ours < theirs if name == "per_second" else ours > theirs for ours, theirs in pairs):
             yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
 
 
+def verdict(run: Run, machine: method.Machine) -> str:
+    found = {name: ratio(row) for name, row in large_rows(run, machine).items()}
+    lost = [name for name in found if found[name] < 1]
+    won = [name for name in found if name not in lost]
+    winner, names, other = ("etcd", lost, "ConureDB") if len(lost) <= len(won) else ("ConureDB", won, "etcd")
+    return f"- Imitated {machine}: {number(min(found.values()))} to {number(max(found.values()))} times. " + (
+        f"{winner} is faster at {', '.join(names)}; {other} at the other {len(found) - len(names)}." if names
+        else f"{other} is faster at every workload.")
+
+
 def summary(run: Run) -> str:
-    rows = rows_of(run, *WARM)
+    rows = rows_of(run, *WARM) + [row for machine in method.REAL for row in large_rows(run, machine).values()]
     weakest, cold = min(rows, key=ratio), phase_figures(run, "cold")[0][0]
     cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
     listed, slow = ([number(median(cold, store, name)) for store in STORES] for name in ("listed_s", "p99_ms"))
     return (f"- Median throughput of the workloads: {cluster} times etcd {run['about']['etcd']} on three nodes with "
             f"TLS, {small} times on one node with a small store.\n"
-            f"- Weakest result: {number(ratio(weakest))} times ({weakest['workload']}; {title(weakest)}).\n"
+            f"- Weakest result on these cores: {number(ratio(weakest))} times "
+            f"({weakest['workload']}; {title(weakest)}).\n"
             f"- After a reboot, {cold['objects']:,} objects are listed within {listed[0]} s (etcd: {listed[1]} s); "
-            f"updates meanwhile have a p99 of {slow[0]} ms ({slow[1]} ms).")
+            f"updates meanwhile have a p99 of {slow[0]} ms ({slow[1]} ms).\n"
+            + "\n".join(verdict(run, machine) for machine in method.IMITATED))
 
 
 def parts(run: Run) -> dict[str, dict[str, str]]:
@@ -146,16 +168,18 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
     about, options, lost = run["about"], run["about"]["options"], list(losses(run))
     return {README: {"summary": summary(run)}, PAGE: {
         "run": f"ConureDB {about['conure']} and etcd {about['etcd']}, on {about['machine']}.\n"
-               f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s, and the reboot "
-               f"has {options['cold_rounds']}. `{DATA}` has every round.",
+               f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s; for large "
+               f"machines, {options['large_rounds']} of {options['large_seconds']:g} s. The reboot has "
+               f"{options['cold_rounds']}. `{DATA}` has every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
         **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
         "cpu": "\n\n".join(cpu_table(rows_of(run, setup)) for setup in WARM),
         **{setup: phase_table(run, setup) for setup in PHASES},
+        **large_tables(run),
         "files": files_table(rows_of(run, "files")),
-        "losses": table("In these figures of the tables above, etcd was better in at least one round:",
+        "losses": table("In these figures without imitation, etcd was better in at least one round:",
                         ["figure", "rounds that etcd won", "ConureDB, median", "etcd, median"], lost)
-        if lost else "In the tables above, etcd was not better in any round."}}
+        if lost else "Without imitation, etcd was not better in any round."}}
 
 
 def replace(text: str, name: str, part: str) -> str:

@@ -308,7 +308,7 @@ def parse() -> argparse.Namespace:
     add("--cluster", nargs=3, type=int, default=[250, 4000, 256000], metavar=("LEAST", "FIRST", "MOST"),
         help="simulated nodes in the search of the setup mixed (250 4000 256000)")
     add("--step-seconds", type=float, default=8, help="for each size in that search (8)")
-    parser.set_defaults(**method.LEAST, **method.LARGE)
+    parser.set_defaults(**method.LEAST)
     options = parser.parse_args()
     if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, options.quiet_seconds,
            options.cold_rounds, options.large_rounds, *options.cluster) <= 0:

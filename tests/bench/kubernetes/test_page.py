@@ -42,7 +42,7 @@ def made_up():
     return {"about": {"conure": "1.0", "etcd": "3.5", "machine": "2 cores", "minutes": 1, "options": options},
             "rows": [row("cluster", "get", [300, 300, 90, 5000, 400]), row("small", "get", [200, 400, 200, 200, 200]),
                      row("small", "count", [900] * 5), row("small", "list", [30, 80, 50, 110, 20]),
-                     row("cold", "cold", [900] * 5), row("cold", "warm", [900] * 5),
+                     *large_rows(), row("cold", "cold", [900] * 5), row("cold", "warm", [900] * 5),
                      row("quiet", "idle", []), row("quiet", "ten writes a second", []),
                      file_row("100 bytes, fresh", conure=4, short=4, etcd=5)]}
 
@@ -119,7 +119,8 @@ class Writer(unittest.TestCase):
         for text in ("| get | 300<br>(90.0–5,000) | 100<br>(100–200) | **3.00**<br>(0.90–50.0) | 2.00<br>",
                      "| cold: p99 of updates, ms | 2.00 (2.00–2.00) | 30.0 (30.0–30.0) |",
                      "| get (3 nodes, TLS, 50,000 objects): requests per second | 1 of 5 | 300 | 100 |\n"
-                     "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
+                     "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
+                     "| get; 1 connection: requests per second | 5 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
             self.assertIn(text, files[page.PAGE])
         self.assertRegex(files[page.README], r"3.00 times etcd 3.5 .* 2.00 times on one .*\n.* 0.40 times \(list;")
         self.assertEqual(json.loads(files[page.DATA])["rows"], self.made_up["rows"])
@@ -140,6 +141,13 @@ class Writer(unittest.TestCase):
                      "| values of 100 bytes, 90% deleted: file, MB | 1 of 1 | 40.0 | 4.00 |"):
             self.assertIn(line, lines)
 
+    def test_summary_names_the_losses_on_large_machines(self):
+        self.made_up["rows"].append(row("large", "list; 8 cores, 8 connections", [70] * 5))
+        self.assertEqual(page.summary(self.made_up).splitlines()[-3:], [
+            "- Imitated 4 cores, 8 connections: 4.00 to 4.00 times. ConureDB is faster at every workload.",
+            "- Imitated 8 cores, 8 connections: 0.70 to 4.00 times. etcd is faster at list; ConureDB at the other 1.",
+            "- Imitated 8 cores, 1 connection: 0.50 to 0.50 times. etcd is faster at every workload."])
+
     def test_chart_shows_a_loss(self):
         *_, panel = xml.etree.ElementTree.fromstring(page.render(self.made_up, self.root)[page.CHART])
         equal = int(panel.find("{*}rect").get("width"))
@@ -149,7 +157,7 @@ class Writer(unittest.TestCase):
         before = self.files()
         options = [{"rounds": 4}, {"seconds": 1.9}, {"cold_seconds": 14}, {"objects": 100}, {"only": "get"},
                    {"tls": "off"}, {"setups": ["small"]}, {"stores": ["conure"]}, {"cold_rounds": 2},
-                   {"quiet_seconds": 9}]
+                   {"quiet_seconds": 9}, {"large_rounds": 2}]
         changes = [*(lambda run, each=each: run["about"]["options"].update(each) for each in options),
                    lambda run: run["about"].pop("minutes"),
                    lambda run: run["rows"][1]["stores"]["etcd"].update(error="timed out")]
