@@ -71,7 +71,7 @@ struct bus_client {
     struct bus_stream *stream; /* NULL in CLIENT_DOWN */
     enum client_state state;
     uint64_t epoch;
-    bool is_local; /* the frame of WELCOME */
+    bool is_local; /* it sends local frames (frame.h), because WELCOME was one */
     uint64_t correlation_last;
     uint64_t hello_correlation;
     bool is_hello_answered; /* with REFUSED, or a WELCOME that was not accepted */

@@ -18,10 +18,10 @@
 /* Enough for the records of a turn. Larger frames get as much as they need. */
 #define RECEIVE_BYTES (64u << 10)
 #define COPIED_BYTES_MAX (64u << 10) /* a larger body is sent from its own buffer */
-/* What is written without nng's threads, which would cost two more wake-ups. Over TCP, they copy the
- * entries for several followers in parallel. A Unix socket gets space for a whole batch, if
- * net.core.wmem_max allows it; the kernel doubles the size. */
+/* What is written to TCP without nng's threads, which would cost two more wake-ups. A Unix socket has no
+ * such limit. */
 #define QUICK_BYTES_MAX (320u << 10)
+/* The buffer of a Unix socket, if net.core.wmem_max allows it. The kernel doubles it, so a batch fits. */
 #define SOCKET_BYTES LIMIT_BATCH_BYTES_SOFT
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */
 /* What is encrypted in one turn of the loop, so that a large frame does not delay heartbeats. */

@@ -26,7 +26,7 @@
 #include <stdint.h>
 
 #define FRAME_MAGIC 0x46524e43u
-/* Every release refuses frames with another version, so this number cannot change. */
+/* Every release refuses frames with a version that it does not know, so these numbers cannot change. */
 #define FRAME_VERSION 4u
 #define FRAME_VERSION_LOCAL 0x8004u /* since release 0.7 */
 #define FRAME_HEADER_BYTES 32u

@@ -10,10 +10,10 @@
 
 #define HEAP_PERIOD_MS 10000u
 #define HEAP_QUIET_PERIODS 3u
-#define HEAP_SPARE_BYTES                                                                           \
-    (8u << 20) /* the batches in flight, or the pieces of two pages of a list */
+/* Enough for the batches in flight, or for the pieces of two pages of a list. */
+#define HEAP_SPARE_BYTES (8u << 20)
 
 void heap_trim_after_bursts(struct loop *loop);
-/* Until then, lets malloc keep HEAP_SPARE_BYTES of free memory. Pages that it returns and needs again
+/* Between trims, lets malloc keep HEAP_SPARE_BYTES of free memory. Pages that it returns and needs again
  * cost several times as much as copying a value into them. */
 void heap_keep_spare(void);

@@ -31,7 +31,7 @@ struct exchange {
     enum stream_outcome outcome; /* what follows after `left` */
     uint64_t sent_ms;            /* when the client last took a part of the answer */
     bool is_lending;             /* the output refers to its answer, so it is in `lending` */
-    bool is_closed;              /* meanwhile */
+    bool is_closed;              /* its stream has ended, and exchange_end must follow */
 };
 
 TAILQ_HEAD(exchange_list, exchange);

@@ -49,7 +49,7 @@ static struct history_change *take_oldest(struct history *history)
     struct history_change *oldest = *slot(history, history->first++);
     history->oldest = oldest->change.revision + 1;
     history->bytes -= bytes_of(oldest);
-    __builtin_prefetch(*slot(history, history->first + 1), 1);
+    __builtin_prefetch(*slot(history, history->first + 1), 1); /* it is freed soon */
     return oldest;
 }
 

@@ -98,7 +98,7 @@ static struct frame *frame_allocate(struct pager *pager)
         slab->released = frame->next;
     else
         frame = (struct frame *)(void *)(slab->bytes + slab->touched++ * FRAME_BYTES);
-    __builtin_prefetch(slab->released, 1);
+    __builtin_prefetch(slab->released, 1); /* for the next call */
     if (++slab->used == SLAB_FRAMES)
         slab_unlink(pager, slab);
     frame->slab = slab;
