@@ -172,11 +172,15 @@ static void scout_keys(void *context, struct bus_request request)
     struct read_key key;
     if (read_decode(&request.body, &head, &list))
         return;
-    for (size_t i = 0, bytes = 0;
-         (bytes <= LIMIT_BATCH_BYTES_SOFT || i % MEMTABLE_LOADS_MAX) && read_next(&list, &key); i++)
+    size_t count = 0;
+    for (size_t bytes = 0; bytes <= LIMIT_BATCH_BYTES_SOFT && read_next(&list, &key); count++)
         if (!key.at)
             bytes +=
                 scout_get(reads->store, (struct bytes){key.key, key.key_bytes}, head.with_lineage);
+    /* The other keys of the last group are searched, but their values are not loaded. */
+    for (; count % MEMTABLE_LOADS_MAX && read_next(&list, &key); count++)
+        (void)store_peek(reads->store, (struct bytes){key.key, key.key_bytes},
+                         &(struct tree_record){0});
 }
 
 int reads_on_request(struct reads *reads, struct bus_request *request)

@@ -92,9 +92,6 @@ int apply_key_command(struct apply *apply, const struct command *command,
                       struct command_result *result);
 /* Its scout, which returns the same as a scout_fn. `lease` is the id that the key gets, or 0. */
 uint64_t scout_key_command(struct store *store, struct bytes key, uint64_t lease);
-/* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
- * or -EBADMSG. */
-int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);
 /* Forgets all that was derived from tokens, users and roles, because one of them has changed. */
 void store_forget_rights(struct store *store);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);

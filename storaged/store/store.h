@@ -133,6 +133,9 @@ enum store_outcome {
 /* Reads the record, which is valid until the next store_apply or store_checkpoint_end. Returns 0,
  * STORE_NOT_FOUND or -EBADMSG. */
 int store_get(struct store *store, struct bytes key, struct tree_record *ret_record);
+/* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
+ * or -EBADMSG. */
+int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);
 /* Reads up to MEMTABLE_LOADS_MAX keys at once. */
 void store_get_many(struct store *store, struct memtable_load *loads, unsigned count,
                     size_t bytes_soft);
