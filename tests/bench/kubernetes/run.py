@@ -77,6 +77,7 @@ class Benchmark:
     def __init__(self, options: argparse.Namespace, folder: pathlib.Path, throttled: list[str]) -> None:
         self.options, self.folder, self.throttled = options, folder, throttled
         self.databases = [name for name in options.stores if name != "ceiling"]
+        self.operations: dict[tuple[str, Optional[method.Machine]], int] = {}  # of the first turn in this round
         self.programs = {"etcd": options.etcd}
         if "ceiling" in options.stores:
             self.programs["ceiling"] = processes.build_go("ceiling", folder)
@@ -113,12 +114,15 @@ class Benchmark:
         processes.warm(store)
         imitated, connections = machine or (0, 1)
         duration = self.options.large_seconds if machine else self.options.seconds
-        for seconds, quota in (0, 0), (duration, imitated):  # the first request of each client warms up the processes
+        warm_up = 0, 0, 0  # one request of each client
+        for seconds, quota, operations in warm_up, (duration, imitated, self.operations.get((workload, machine), 0)):
             with cores.limited([store], quota, cores.CORE_US * method.SLOWDOWN):
-                figures = self.client.run(store, "measure", workload=workload, seconds=seconds,
+                figures = self.client.run(store, "measure", workload=workload, seconds=seconds, operations=operations,
                                           connections=connections, patience=self.options.patience, **contents)
             if "error" in figures:
                 return figures
+        if self.options.stores == ["conure"]:  # in equal time, the faster build would fill its store further
+            self.operations[workload, machine] = figures["operations"]
         figures["cpu_us"] = figures["cpu_s"] * 1e6 / figures["operations"]
         if imitated:
             figures["used_cores"] = figures["cpu_us"] * figures["per_second"] * method.SLOWDOWN / 1e6
@@ -127,6 +131,7 @@ class Benchmark:
     @contextlib.contextmanager
     def filled(self, names: list[str], setup: Figures, fill: str = "fill") -> Iterator[dict[Cluster, Figures]]:
         """New stores, and what each contains."""
+        self.operations.clear()
         with contextlib.ExitStack() as stack:
             contents, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites}
             for name in names:

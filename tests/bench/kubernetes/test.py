@@ -87,6 +87,7 @@ def test_failures(build: str, folder: pathlib.Path) -> None:
 
         def error(workload: str, **changes: int) -> str:
             return client.run(store, "measure", workload=workload, patience=120, **contents | changes).get("error", "")
+        assert client.run(store, "measure", workload="get", patience=120, operations=99, **contents)["operations"] == 99
         for workload in ("paged list", "keys only", "count", "first key", "unpaged list"):
             assert "instead of" in error(workload, objects=OBJECTS + 1), workload
         assert "in a read at revision" in error("paged list", old=1 << 40), "the updates seem to be lost"

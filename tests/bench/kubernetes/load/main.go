@@ -25,6 +25,7 @@ type command struct {
 	Endpoints     []string
 	CA, Cert, Key string
 	Seconds       float64
+	Operations    int64   // if not 0, a measurement ends after so many, instead of after Seconds
 	Patience      float64 // seconds, for the last operations of a measurement
 	Started       float64 // when the store's process started, in seconds since 1970
 	Workload      string
