@@ -27,16 +27,24 @@ RELEASED_HEADINGS = (
     "If a clock is wrong", "If a daemon does not run", "If a member cannot be reached", "If a port is in use",
     "If memory runs out", "If requests fail or are slow", "If the disk is full", "Install", "Limits", "Log",
     "Most nodes are lost", "Replace a machine or a disk", "Restore an earlier moment", "Use another directory")
-# Printed by later releases. If such a section moves, its heading stays, with a link. Never remove one.
+# Printed by later releases. If such a section is renamed or moves, an <a id="..."> stays. Never remove one.
 RELEASED_ANCHORS = {
     "backup-restore.md": ("point-in-time-recovery",),
+    "bootstrap.md": ("how-a-cluster-is-founded",),
+    "clocks.md": ("changes-are-dated-in-the-future",),
     "clustering.md": ("membership-with-etcdctl", "quorum-loss", "replace-a-node", "scale-with-a-file"),
+    "damage.md": ("repair",),
     "install.md": ("data-directory",),
-    "monitoring.md": ("log-events",),
+    "log-events.md": ("log-events",),
+    "monitoring.md": ("log-events", "sick-nodes"),
+    "quota.md": ("set-a-quota", "when-the-quota-is-reached"),
+    "rotation.md": ("client-certificates",),
     "security.md": ("authentication", "initial-token", "peer-encryption", "tls"),
     "troubleshooting.md": ("a-new-node-is-not-ready", "clock-skew", "daemon-down", "disk-full",
                            "errors-or-high-latency", "history-dropped", "out-of-memory", "port-in-use",
-                           "unreachable-member")}
+                           "unreachable-member"),
+    **dict.fromkeys(("configuration.md", "containers.md", "etcd.md", "helm.md", "limits.md", "move.md",
+                     "point-in-time.md", "quorum-loss.md", "tls.md"), ("",))}
 
 
 def files(*suffixes):
@@ -56,7 +64,8 @@ def prose(page):
 
 def anchors(page):
     headings = re.findall(r"^#+ (.*)", prose(page), re.M)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    former = re.findall(r'<a id="([\w-]+)"></a>', prose(page))
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings + former}
 
 
 def links(page):
