@@ -51,6 +51,8 @@ test('docs_move_back', find_program('move_back.py'), suite: 'integration', timeo
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,
   args: [meson.project_source_root(), meson.project_build_root()])
+test('docs_metrics', find_program('metrics.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root()])
 test('docs_links', find_program('links.py'), suite: 'unit', timeout: 60, args: [meson.project_source_root()])
 test('docs_installed', find_program('installed.sh'), suite: 'integration', timeout: 120, depends: binaries,
   args: [meson.project_build_root()])
