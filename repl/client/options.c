@@ -131,11 +131,21 @@ static int set_retries(struct options *options, const char *value, struct error 
                : error_set(error, -EINVAL, "allowed: numbers from 0");
 }
 
-static int set_limit(struct options *options, const char *value, struct error *error)
+static int set_positive(const char *value, uint64_t *ret_number, struct error *error)
 {
-    return text_read_number(value, strlen(value), &options->limit) && options->limit
+    return text_read_number(value, strlen(value), ret_number) && *ret_number
                ? 0
                : error_set(error, -EINVAL, "allowed: numbers from 1");
+}
+
+static int set_limit(struct options *options, const char *value, struct error *error)
+{
+    return set_positive(value, &options->limit, error);
+}
+
+static int set_if_revision(struct options *options, const char *value, struct error *error)
+{
+    return set_positive(value, &options->if_revision, error);
 }
 
 /* A member that only gets the value, or true for an option without a value. */
@@ -213,6 +223,12 @@ static const struct option_row table[] = {
     {"--author", NULL, "NAME",
      "only the changes of this client, such as token:alice; implies --glob", SET(author)},
     {"--if-absent", NULL, NULL, "do not change keys that exist", SET(if_absent)},
+    {"--if-exists", NULL, NULL, "only if the key exists; otherwise the exit code is 4",
+     SET(if_exists)},
+    {"--if-revision", NULL, "N",
+     "compare-and-swap: only if the key still has this revision, which get --json shows; otherwise "
+     "the exit code is 4",
+     set_if_revision},
     {"--dry-run", NULL, NULL, "only show what would change", SET(dry_run)},
     {"--yes", NULL, NULL, "do not ask before a change that cannot be undone", SET(yes)},
     {"--overwrite", NULL, NULL, "replace keys that exist", SET(overwrite)},

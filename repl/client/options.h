@@ -39,6 +39,8 @@ struct options {
     const char *author;      /* log, revert: only the changes of this client; NULL: of all */
     bool yes;                /* ask no question */
     bool if_absent, dry_run; /* write only new keys; write nothing */
+    bool if_exists;          /* put, delete: the key must exist */
+    uint64_t if_revision;    /* put, delete: the key must have this revision; 0: not given */
     bool deletes;            /* push, pull: also delete what the source lacks */
     bool overwrite;          /* copy, move: replace keys that exist */
     bool csv;                /* import: CSV, also without a header */

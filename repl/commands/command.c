@@ -22,11 +22,12 @@ static int command_exit(const struct invocation *invocation)
 
 static const struct command table[] = {
     {"put", "KEY VALUE | KEY -x", "store a value (-x: from standard input)",
-     "-x --ttl --lease --json", 1, 2, command_put, true, true, .subject = "keys"},
+     "-x --ttl --lease --if-absent --if-exists --if-revision --json", 1, 2, command_put, true, true,
+     .subject = "keys"},
     {"get", "KEY", "print the value of a key (--prefix: the same as scan)",
      "--at --stale --prefix " FORMATS, 1, 1, command_get, true},
     {"delete", "KEY [--prefix]", "delete a key if it exists, or all keys that begin with KEY",
-     "--prefix --yes --json", 1, 1, command_delete, true, true},
+     "--prefix --if-exists --if-revision --yes --json", 1, 1, command_delete, true, true},
     {"copy", "FROM TO",
      "copy a key, or all keys that begin with FROM (--prefix), with their expiry",
      "--prefix --overwrite --dry-run --json", 2, 2, command_copy, true, true},

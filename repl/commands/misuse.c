@@ -48,8 +48,8 @@ static bool limits_change(const struct command *command, const struct options *o
                           const char *option)
 {
     return command->changes &&
-           (word_is_listed(option,
-                           "--dry-run --if-absent --delimiter --search --deleted --author") ||
+           (word_is_listed(option, "--dry-run --if-absent --if-exists --if-revision --delimiter "
+                                   "--search --deleted --author") ||
             ((options->prefix || options_have_patterns(options)) && !strcmp(option, "--limit")) ||
             (!strcmp(command->name, "import") && word_is_listed(option, "--ttl --lease")));
 }

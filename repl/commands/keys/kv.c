@@ -4,6 +4,7 @@
 #include "repl/client/request.h"
 #include "repl/commands/keys/delete_prefix.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -26,6 +27,27 @@ static int request_for_key(const struct invocation *invocation, struct client_re
     int exit_code = request_run(invocation, request);
     buffer_free(&query);
     return exit_code;
+}
+
+#define CONDITION_BYTES 48u
+
+/* Writes the header for the condition of a write, if it has one. Returns the exit code. */
+static int read_condition(const struct invocation *invocation, char header[CONDITION_BYTES])
+{
+    const struct options *options = invocation->options;
+    int count = options->if_absent + options->if_exists + (options->if_revision > 0);
+    if (count > 1)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "use only one of --if-absent, --if-exists and --if-revision");
+    if (count && options->prefix)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "a condition applies to one key, so it is not possible with --prefix; nothing "
+                    "was changed");
+    if (options->if_revision)
+        snprintf(header, CONDITION_BYTES, "If-Match: \"%" PRIu64 "\"", options->if_revision);
+    else if (count)
+        strcpy(header, options->if_absent ? "If-None-Match: *" : "If-Match: *");
+    return EXIT_CODE_OK;
 }
 
 /* ---- put ---- */
@@ -51,10 +73,13 @@ static int read_value(const struct invocation *invocation, struct buffer *value)
 
 int command_put(const struct invocation *invocation)
 {
-    struct client_request request = {.method = "PUT", .is_write = true};
+    char condition[CONDITION_BYTES] = "";
+    struct client_request request = {.method = "PUT", .condition = condition, .is_write = true};
     struct buffer value = {0};
     bool from_stdin = invocation->options->value_from_stdin;
-    int exit_code = EXIT_CODE_OK;
+    int exit_code = read_condition(invocation, condition);
+    if (exit_code)
+        return exit_code;
     if (from_stdin == (invocation->words_count == 3))
         return FAIL(invocation, EXIT_CODE_USAGE,
                     "expected KEY VALUE, or KEY -x to read the value from standard input");
@@ -97,9 +122,13 @@ int command_get(const struct invocation *invocation)
 
 int command_delete(const struct invocation *invocation)
 {
-    struct client_request request = {.method = "DELETE", .is_write = true};
+    char condition[CONDITION_BYTES] = "";
+    struct client_request request = {.method = "DELETE", .condition = condition, .is_write = true};
+    int exit_code = read_condition(invocation, condition);
+    if (exit_code)
+        return exit_code;
     if (invocation->options->prefix)
         return delete_prefix(invocation);
-    int exit_code = request_for_key(invocation, &request);
+    exit_code = request_for_key(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }
