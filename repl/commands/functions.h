@@ -19,7 +19,7 @@ command_fn command_log;                              /* history/log.c */
 command_fn command_diff, command_revert;             /* history/revert.c */
 command_fn command_lease;                            /* locks/lease.c */
 command_fn command_lock, command_elect;              /* locks/lock.c */
-command_fn command_locks;                            /* locks/locks.c */
+command_fn command_locks, command_lease_list;        /* locks/locks.c */
 command_fn command_token;                            /* cluster/token.c */
 command_fn command_backup;                           /* cluster/backup.c */
 command_fn command_scrub;                            /* cluster/scrub.c */

@@ -68,6 +68,9 @@ static const char *find_obstacle(const struct command *command, const struct inv
         return "it needs --prefix";
     if (word_is_listed(option->name, RIGHTS) && !word_is(&invocation->words[1], "create"))
         return "it is for token create";
+    if (!strcmp(option->name, "--limit") && !strcmp(command->name, "lease") &&
+        !word_is(&invocation->words[1], "list"))
+        return "it is for lease list";
     if (word_is_listed(option->name, "--command-timeout --retries") && !options->check &&
         invocation->words_count == 3)
         return "there is no command and no --check";

@@ -35,8 +35,11 @@ static int run(const struct invocation *invocation, const struct action *action)
 
 int command_lease(const struct invocation *invocation)
 {
+    if (invocation->words_count == 2 && word_is(&invocation->words[1], "list"))
+        return command_lease_list(invocation);
     for (unsigned i = 0; i < sizeof(actions) / sizeof(*actions); i++)
-        if (word_is(&invocation->words[1], actions[i].name))
+        if (invocation->words_count == 3 && word_is(&invocation->words[1], actions[i].name))
             return run(invocation, &actions[i]);
-    return FAIL(invocation, EXIT_CODE_USAGE, "expected create TTL, renew ID, show ID or delete ID");
+    return FAIL(invocation, EXIT_CODE_USAGE,
+                "expected create TTL, list, renew ID, show ID or delete ID");
 }

@@ -1,4 +1,5 @@
-/* The command locks: who owns each lock, and who waits for it. */
+/* The command locks: who owns each lock, and who waits for it. Also lease list, whose pages have the
+ * same form. */
 #include "repl/commands/functions.h"
 
 #include "common/text.h"
@@ -10,6 +11,8 @@
 
 struct locks {
     const struct invocation *invocation;
+    bool has_leases; /* instead of locks */
+    char lease[24];  /* the id of the last one, as text because a double cannot hold every id */
     struct table table;
     struct buffer json;
     struct buffer after; /* "&after=NAME" and a NUL: the next page begins after this lock */
@@ -70,18 +73,26 @@ static void add_lock(struct locks *locks, const cJSON *lock)
     buffer_free(&name);
 }
 
+static void add_lease(struct locks *locks, const cJSON *lease)
+{
+    table_add(&locks->table, "%s", locks->lease);
+    table_add(&locks->table, "%.11gs", json_get_number(lease, "ttl_s", 0));
+    add_number(&locks->table, lease, "remaining_s");
+    add_number(&locks->table, lease, "keys_count");
+}
+
 /* ---- pages ---- */
 
 /* The last line of a page. */
 static void end_page(struct locks *locks, const cJSON *end)
 {
-    const char *next;
+    const char *next = locks->lease;
     locks->after.length = 0;
     if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(end, "more"))) {
         locks->left = 0;
         return;
     }
-    size_t length = bytes_of(end, "next", &next);
+    size_t length = locks->has_leases ? strlen(next) : bytes_of(end, "next", &next);
     buffer_printf(&locks->after, "&after=");
     url_append_encoded(&locks->after, next, length);
     buffer_append(&locks->after, "", 1);
@@ -91,31 +102,38 @@ static void end_page(struct locks *locks, const cJSON *end)
 static bool read_line(struct locks *locks, const char *line, size_t length)
 {
     cJSON *object = cJSON_ParseWithLength(line, length);
-    bool is_lock = cJSON_HasObjectItem(object, "owner");
+    char head[32];
+    snprintf(head, sizeof(head), "%.*s", (int)length, line);
+    bool is_row = locks->has_leases ? object && sscanf(head, "{\"id\":%20[0-9]", locks->lease) == 1
+                                    : cJSON_HasObjectItem(object, "owner");
     bool is_end = cJSON_HasObjectItem(object, "more");
-    if (is_lock) {
+    if (is_row) {
         locks->left -= locks->left > 0;
         if (locks->invocation->options->json)
             buffer_printf(&locks->json, "%.*s\n", (int)length, line);
+        else if (locks->has_leases)
+            add_lease(locks, object);
         else
             add_lock(locks, object);
     } else if (is_end) {
         end_page(locks, object);
     }
     cJSON_Delete(object);
-    return is_lock || is_end;
+    return is_row || is_end;
 }
 
 static int read_page(struct locks *locks)
 {
     const struct invocation *invocation = locks->invocation;
     struct buffer query = {0};
-    buffer_printf(&query, "&limit=%llu%s", (unsigned long long)locks->left,
+    buffer_printf(&query, "%climit=%llu%s", locks->has_leases ? '?' : '&',
+                  (unsigned long long)locks->left,
                   locks->after.length ? (const char *)locks->after.bytes : "");
     buffer_append(&query, "", 1);
-    struct client_request request = {
-        .method = "GET", .path = "/locks?prefix=", .query = (const char *)query.bytes};
-    if (invocation->words_count > 1)
+    struct client_request request = {.method = "GET",
+                                     .path = locks->has_leases ? "/leases" : "/locks?prefix=",
+                                     .query = (const char *)query.bytes};
+    if (!locks->has_leases && invocation->words_count > 1)
         request.operand = invocation->words[1];
     int exit_code = request_run(invocation, &request);
     buffer_free(&query);
@@ -130,14 +148,10 @@ static int read_page(struct locks *locks)
     return exit_code;
 }
 
-int command_locks(const struct invocation *invocation)
+static int print_list(struct locks locks, const char *const *titles)
 {
-    static const char *const titles[] = {"LOCK",         "STATE", "CLIENT",
-                                         "SECONDS LEFT", "FENCE", "LEASE"};
-    uint64_t limit = invocation->options->limit;
-    struct locks locks = {.invocation = invocation,
-                          .table = {.columns = 6, .texts = 3},
-                          .left = limit ? limit : UINT64_MAX};
+    const struct invocation *invocation = locks.invocation;
+    locks.left = invocation->options->limit ? invocation->options->limit : UINT64_MAX;
     int exit_code = EXIT_CODE_OK;
     for (unsigned i = 0; i < locks.table.columns; i++)
         table_add(&locks.table, "%s", titles[i]);
@@ -154,4 +168,19 @@ int command_locks(const struct invocation *invocation)
         return print_result(invocation, &text);
     buffer_free(&text);
     return exit_code;
+}
+
+int command_locks(const struct invocation *invocation)
+{
+    static const char *const titles[] = {"LOCK",         "STATE", "CLIENT",
+                                         "SECONDS LEFT", "FENCE", "LEASE"};
+    return print_list((struct locks){invocation, .table = {.columns = 6, .texts = 3}}, titles);
+}
+
+int command_lease_list(const struct invocation *invocation)
+{
+    static const char *const titles[] = {"LEASE", "TTL", "SECONDS LEFT", "KEYS"};
+    return print_list(
+        (struct locks){invocation, .has_leases = true, .table = {.columns = 4, .texts = 1}},
+        titles);
 }
