@@ -51,19 +51,37 @@ static void append_member(const cJSON *member, struct buffer *into)
     cJSON_free(printed);
 }
 
+static void append_members(cJSON *object, const char *const *first, struct buffer *into)
+{
+    cJSON *member;
+    for (; first && *first; first++) {
+        member = cJSON_DetachItemFromObjectCaseSensitive(object, *first);
+        if (member)
+            append_member(member, into);
+        cJSON_Delete(member);
+    }
+    if (into->length)
+        buffer_printf(into, "\n");
+    cJSON_ArrayForEach(member, object) append_member(member, into);
+}
+
 int print_object(const struct invocation *invocation)
+{
+    return print_object_ordered(invocation, NULL);
+}
+
+int print_object_ordered(const struct invocation *invocation, const char *const *first)
 {
     const struct buffer *body = &invocation->session->client.answer.body;
     struct buffer text = {0};
     int exit_code = EXIT_CODE_OK;
     cJSON *object = client_json(&invocation->session->client.answer);
-    const cJSON *member;
     if (!cJSON_IsObject(object))
         exit_code = FAIL(invocation, EXIT_CODE_FAILURE, "the server's answer is not a JSON object");
     else if (invocation->options->json)
         buffer_append(&text, body->bytes, body->length);
     else
-        cJSON_ArrayForEach(member, object) append_member(member, &text);
+        append_members(object, invocation->session->display.out_is_terminal ? first : NULL, &text);
     cJSON_Delete(object);
     return exit_code ? exit_code : print_result(invocation, &text);
 }
