@@ -4,10 +4,12 @@
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 #include "repl/client/settings.h"
+#include "repl/client/table.h"
 #include "repl/commands/command.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define KEYS_SHOWN "100"
 
@@ -16,6 +18,10 @@ struct candidates {
     struct buffer common; /* their common beginning */
     bool has_one, has_several;
     struct buffer *lines; /* gets what each one adds to `typed`; NULL: not needed */
+    bool is_listing;      /* collects the following, with a folder in place of its keys */
+    struct buffer names;  /* as they must be typed, each with a NUL */
+    size_t name_width;    /* of the widest */
+    bool has_more;        /* than `names` */
 };
 
 /* The length of the common prefix, in complete characters, because two keys may differ within
@@ -33,6 +39,16 @@ static size_t common_prefix(const char *a, size_t a_bytes, const char *b, size_t
     return common;
 }
 
+static void add_name(struct candidates *candidates, const char *bytes, size_t length)
+{
+    struct buffer *names = &candidates->names;
+    size_t begin = names->length;
+    word_escape(bytes, length, names);
+    size_t width = display_width((const char *)names->bytes + begin, names->length - begin);
+    candidates->name_width = MAX(candidates->name_width, width);
+    buffer_append(names, "", 1);
+}
+
 static void offer(struct candidates *candidates, const char *bytes, size_t length)
 {
     struct buffer *common = &candidates->common;
@@ -47,6 +63,8 @@ static void offer(struct candidates *candidates, const char *bytes, size_t lengt
     common->length = same;
     if (candidates->lines && !memchr(bytes, '\n', length) && !memchr(bytes, '\0', length))
         buffer_printf(candidates->lines, "%.*s\n", (int)(length - typed), bytes + typed);
+    if (candidates->is_listing)
+        add_name(candidates, bytes, length);
 }
 
 /* ---- names ---- */
@@ -93,9 +111,11 @@ static bool offer_page(struct candidates *candidates, const struct invocation *i
         char *line = (char *)answer->body.bytes + at;
         const char *newline = memchr(line, '\n', answer->body.length - at);
         struct record record;
-        if (!newline || !record_parse(line, (size_t)(newline - line), &record) || !record.has_key)
+        if (!newline || !record_parse(line, (size_t)(newline - line), &record))
             break;
-        offer(candidates, (const char *)record.key.bytes, record.key.length);
+        candidates->has_more = record.more;
+        if (record.has_key)
+            offer(candidates, (const char *)record.key.bytes, record.key.length);
         at += (size_t)(newline - line) + 1;
     }
     return true;
@@ -107,9 +127,11 @@ static void offer_keys(struct candidates *candidates, struct session *session,
 {
     struct invocation invocation = {.session = session, .options = options};
     options->timeout_ms = REPL_COMPLETE_MS_MAX;
-    if (!offer_page(candidates, &invocation,
-                    candidates->lines ? "&limit=" KEYS_SHOWN : "&limit=1") ||
-        !offer_page(candidates, &invocation, "&limit=1&reverse=true"))
+    if (candidates->is_listing)
+        (void)offer_page(candidates, &invocation, "&delimiter=/&limit=" KEYS_SHOWN);
+    else if (!offer_page(candidates, &invocation,
+                         candidates->lines ? "&limit=" KEYS_SHOWN : "&limit=1") ||
+             !offer_page(candidates, &invocation, "&limit=1&reverse=true"))
         candidates->has_one = false;
 }
 
@@ -162,7 +184,9 @@ static void collect(struct candidates *candidates, struct session *session, stru
     if (!command)
         return;
     name_operand(command, count - 1, operand);
-    if (!strcmp(command->name, "help") && operand[0])
+    bool is_topic = !strcmp(command->name, "help") && operand[0];
+    offer_list(candidates, is_topic ? command->actions : NULL);
+    if (is_topic)
         offer_commands(candidates);
     else if (!strcmp(operand, "ACTION"))
         offer_list(candidates, command->actions);
@@ -170,20 +194,51 @@ static void collect(struct candidates *candidates, struct session *session, stru
         offer_keys(candidates, session, &options);
 }
 
-bool complete(struct session *session, const char *line, size_t length, struct buffer *rest)
+/* Appends as many names as fit the terminal, together with the prompt above and below them. */
+static void append_columns(const struct candidates *candidates, struct buffer *into)
+{
+    struct display_size size = display_size();
+    unsigned columns = size.columns / ((unsigned)candidates->name_width + 2);
+    columns = MAX(1, MIN(columns, TABLE_COLUMNS_MAX));
+    struct table table = {.columns = columns, .texts = columns, .width_max = size.columns};
+    const char *names = (const char *)candidates->names.bytes;
+    size_t at = 0, end = candidates->names.length;
+    for (; at < end && table.cells < columns * (MAX(size.rows, 5) - 3);
+         at += strlen(names + at) + 1)
+        table_add_bytes(&table, names + at, strlen(names + at));
+    table_finish(&table, into);
+    buffer_printf(into, "%s%s", table.cells % columns ? "\n" : "",
+                  at < end || candidates->has_more ? "(and more)\n" : "");
+}
+
+static void collect_line(struct candidates *candidates, struct session *session, const char *line,
+                         size_t length, struct word_list *list)
+{
+    if (!split(line, length, list))
+        return;
+    candidates->typed = list->words[list->count - 1];
+    collect(candidates, session, list->words, list->count - 1);
+}
+
+bool complete(struct session *session, const char *line, size_t length, struct buffer *rest,
+              struct buffer *listing)
 {
     struct word_list list = {.count = 0};
     struct candidates candidates = {.lines = NULL};
-    if (split(line, length, &list)) {
-        candidates.typed = list.words[list.count - 1];
-        collect(&candidates, session, list.words, list.count - 1);
-    }
+    collect_line(&candidates, session, line, length, &list);
     size_t typed = candidates.typed.length;
     if (candidates.has_one && candidates.common.length > typed)
         word_escape((const char *)candidates.common.bytes + typed, candidates.common.length - typed,
                     rest);
     if (candidates.has_one && !candidates.has_several)
         buffer_append(rest, " ", 1);
+    if (candidates.has_one && !rest->length) {
+        candidates.is_listing = true;
+        candidates.has_more = false;
+        collect_line(&candidates, session, line, length, &list);
+        append_columns(&candidates, listing);
+    }
+    buffer_free(&candidates.names);
     buffer_free(&candidates.common);
     word_list_free(&list);
     return rest->length > 0;

@@ -13,6 +13,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -43,18 +44,43 @@ static char *prompt_text(EditLine *editor)
     return text;
 }
 
+/* The row of the terminal in which this character of the line is, from 0. */
+static size_t prompt_row(EditLine *editor, const wchar_t *character)
+{
+    size_t width = strlen(prompt_text(editor));
+    for (const wchar_t *at = el_wline(editor)->buffer; at < character; at++)
+        width += (size_t)abs(wcwidth(*at));
+    return width / display_size().columns;
+}
+
+/* Prints text below the line that is being edited, and then that line again. */
+static void prompt_print(EditLine *editor, const struct buffer *text)
+{
+    const LineInfoW *info = el_wline(editor);
+    size_t last = prompt_row(editor, info->lastchar);
+    for (size_t row = prompt_row(editor, info->cursor); row <= last; row++)
+        (void)putchar('\n');
+    (void)display_write(text);
+    (void)el_set(editor, EL_REFRESH);
+}
+
 /* Called when Tab is pressed. */
 static unsigned char prompt_complete(EditLine *editor, int key)
 {
     struct prompt *prompt = NULL;
-    struct buffer line = {0}, rest = {0}, characters = {0};
+    struct buffer line = {0}, rest = {0}, characters = {0}, listing = {0};
     const LineInfoW *info = el_wline(editor);
     (void)key;
     (void)el_get(editor, EL_CLIENTDATA, &prompt);
     characters_to_bytes(info->buffer, (size_t)(info->cursor - info->buffer), &line);
-    bool found = complete(prompt->session, (const char *)line.bytes, line.length, &rest);
+    bool found = complete(prompt->session, (const char *)line.bytes, line.length, &rest, &listing);
     characters_from_bytes((const char *)rest.bytes, rest.length, &characters);
     found = found && el_winsertstr(editor, (const wchar_t *)(void *)characters.bytes) == 0;
+    if (listing.length) {
+        prompt_print(editor, &listing);
+        found = true;
+    }
+    buffer_free(&listing);
     buffer_free(&line);
     buffer_free(&rest);
     buffer_free(&characters);
