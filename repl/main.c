@@ -16,28 +16,32 @@
 #include <string.h>
 #include <unistd.h>
 
-static void show_help(void)
+static int show_help(void)
 {
     struct buffer text = {0};
+    buffer_printf(
+        &text,
+        "usage: conure-repl [options] [command ...]\n"
+        "The shell of ConureDB. Without a command, it is interactive on a terminal; otherwise it "
+        "runs a script from standard input, with one command in each line. Lines that begin with "
+        "# are comments.\n\ncommands:\n");
     help_append_subjects(&text);
     buffer_printf(&text, "\ncommon options:\n");
     help_append_options("--settings --server --data-dir --token-file --cacert --timeout --version",
                         &text);
-    printf(
-        "usage: conure-repl [options] [command ...]\n"
-        "The shell of ConureDB. Without a command, it is interactive on a terminal; otherwise it "
-        "runs a script\nfrom standard input, with one command in each line. Lines that begin with "
-        "# are comments.\n\ncommands:\n");
-    (void)display_write(&text);
+    buffer_printf(
+        &text,
+        "\nmore help:\n"
+        "  help                 \twhat each command does\n"
+        "  help COMMAND         \tits operands and options, such as --json\n"
+        "  help options         \tall options, including those for mTLS\n"
+        "\nOperands on the command line are used unchanged unless -e is given.\n"
+        "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
+        "5 unavailable or outcome unknown. A script returns the code of its last command that "
+        "failed.\n");
+    bool is_written = display_write(help_wrap(&text));
     buffer_free(&text);
-    printf("\nmore help:\n"
-           "  help                 what each command does\n"
-           "  help COMMAND         its operands and options, such as --json\n"
-           "  help options         all options, including those for mTLS\n"
-           "\nOperands on the command line are used unchanged unless -e is given.\n"
-           "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
-           "5 unavailable or\noutcome unknown. A script returns the code of its last command that "
-           "failed.\n");
+    return is_written ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
 }
 
 static int show_completions(const struct options *options)
@@ -116,12 +120,12 @@ int main(int argc, char **argv)
     if (options.complete)
         return show_completions(&options);
     bool shows_help = options.help && !(count && command_find(&words[0]));
-    if (options.version)
+    if (options.version) {
         printf("conure-repl %s\n", CONURE_VERSION);
-    else if (shows_help)
-        show_help();
-    if (options.version || shows_help)
         return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+    }
+    if (shows_help)
+        return show_help();
     if (settings_apply(&options, &error) || (options.escapes && unescape(words, count, &error)))
         return fail_usage(error.text);
     return run(&options, words, count);

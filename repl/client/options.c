@@ -161,13 +161,13 @@ static const struct option_row table[] = {
      "(default: CONURE_SERVER, or " DEFAULT_SERVER ")",
      set_server, .scope = OPTION_GENERAL},
     {"--data-dir", NULL, "DIR",
-     "use the node with this data directory, with all rights; only for root and "
+     "use the node with this data directory, with all permissions; only for root and "
      "the user of the node",
      set_data_dir, .scope = OPTION_GENERAL},
     {"--token-file", NULL, "FILE", "token for authentication (default: CONURE_TOKEN)",
      options_read_token, .scope = OPTION_GENERAL},
     {"--timeout", NULL, "DURATION",
-     "timeout of a command (default 10s; join, remove and transfer 75s; wait 2m); "
+     "timeout of a command (default 10s; join, remove and transfer 75s; wait 2m; top 1s); "
      "if it is given, the shell also waits for a node that does not listen yet",
      set_timeout, .scope = OPTION_GENERAL},
     {"--cacert", NULL, "FILE",
@@ -179,17 +179,13 @@ static const struct option_row table[] = {
     {"--key", NULL, "FILE", "mTLS: private key of --cert (default: CONURE_CLIENT_KEY)",
      SET(tls.key), .scope = OPTION_AT_START},
     {"--stale", NULL, NULL, "serializable read from any node; may be stale", SET(stale)},
-    {"--at", NULL, "MOMENT",
-     "read what was stored at this revision or time, "
-     "for example '2026-12-01 14:00', or 10m ago; a watch begins there",
-     SET(at)},
+    {"--at", NULL, "MOMENT", OPTIONS_MOMENT, SET(at)},
     {"--since", NULL, "MOMENT",
      "show what has changed since this revision or time, or in the last 10m, 2h, ...", SET(since)},
     {"--depth", NULL, "N", "add up N levels of folders (default 3)", SET(depth)},
-    {"--limit", NULL, "N", "list at most N keys, versions, locks or folders", set_limit},
+    {"--limit", NULL, "N", "list at most N entries", set_limit},
     {"--keys", NULL, NULL, "list keys without values", SET(keys_only)},
-    {"--authors", NULL, NULL, "show who made each change (log: the default on a terminal)",
-     SET(authors)},
+    {"--authors", NULL, NULL, "show who made each change", SET(authors)},
     {"--delimiter", NULL, "TEXT",
      "list one level of a tree: instead of the keys in a folder, only "
      "its name, which ends with TEXT, for example /",
@@ -208,8 +204,8 @@ static const struct option_row table[] = {
     {"--base64", NULL, NULL, "print values in base64", .format = FORMAT_BASE64},
     {"-x", NULL, NULL, "read the value from standard input", SET(value_from_stdin)},
     {"--ttl", NULL, "DURATION",
-     "a key is deleted after this time, unless it is written again; a lock is free this long after "
-     "its owner has died (default 10s)",
+     "the time to live of a key (default: unlimited), or of a lock whose owner has died (default "
+     "10s)",
      SET(ttl)},
     {"--client", NULL, "TEXT",
      "name this client for others who look at the lock "
@@ -252,7 +248,8 @@ static const struct option_row table[] = {
     {"--allow", NULL, "NAME", "let a key set this protected variable, such as PATH", add_allowed},
     {"--read", NULL, "PREFIX", "allow reading the keys that begin with PREFIX", add_read},
     {"--write", NULL, "PREFIX", "allow writing the keys that begin with PREFIX", add_write},
-    {"--cluster", NULL, NULL, "allow membership changes and leadership transfer",
+    {"--cluster", NULL, NULL,
+     "allow administration, such as membership changes, leadership transfer and scrubs",
      SET(rights.cluster)},
     {"--tokens", NULL, NULL, "allow listing, creating and deleting tokens", SET(rights.tokens)},
     {"--all", NULL, NULL, "allow everything", set_all},

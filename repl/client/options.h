@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #define DEFAULT_SERVER "http://localhost:8081"
+#define OPTIONS_MOMENT "a revision, a local time such as '2026-12-01 14:00', or an age such as 10m"
 
 struct options {
     struct url_servers servers;

@@ -83,21 +83,23 @@ static const struct command table[] = {
      .subject = "cluster"},
     {"members", "", "list the members of the cluster and how far each one lags", "--json", 0, 0,
      command_members, false},
-    {"wait", "[N]", "wait until all members are connected, caught up and ready, and N vote",
+    {"wait", "[N]", "wait until all members are connected, caught up and ready, and N are voters",
      "--json", 0, 1, command_wait, false},
     {"top", "", "show the load and the state of all nodes, until q or Ctrl-C", "", 0, 0,
      command_top, false},
-    {"join", "ID ADDR", "add the node ID with the raft address ADDR to the cluster", "--json", 2, 2,
+    {"join", "ID ADDR", "add the node ID with the Raft address ADDR to the cluster", "--json", 2, 2,
      command_change, false, true},
     {"remove", "ID", "remove a node from the cluster", "--json", 1, 1, command_change, false, true},
     {"transfer", "[ID]", "transfer leadership to another node", "--json", 0, 1, command_change,
      false, true},
-    {"reset-clock", "", "date changes by the nodes' clocks again, after these were ahead", "--json",
-     0, 0, command_change, false, true},
+    {"reset-clock", "", "take timestamps from the nodes' clocks again, after a clock was ahead",
+     "--json", 0, 0, command_change, false, true},
     {"finish-upgrade", "", "enable all features of this release; rules out a downgrade", "--json",
      0, 0, command_change, false, true},
-    {"help", "[COMMAND]", "show the commands, or the options of one; \"help options\" shows all",
-     "", 0, 1, command_help, false, .subject = "shell"},
+    {"help", "[COMMAND]",
+     "show the commands, or the options of one; \"help options\" shows all options, and \"help "
+     "variables\" the environment variables",
+     "", 0, 1, command_help, false, .actions = "options variables", .subject = "shell"},
     {"exit", "", "leave the shell", "", 0, 0, command_exit, false},
 };
 
@@ -182,12 +184,13 @@ static void command_append_help(struct buffer *into)
             buffer_printf(into, "%s:\n", table[i].subject);
         help_append_usage(&table[i], into);
     }
-    buffer_printf(into,
-                  "\nKeys and values may be quoted. Within \"...\" and outside of quotes, \\xNN "
-                  "\\n \\r \\t \\\\ \\\" \\' and\n'\\ ' stand for one byte each; within '...' "
-                  "every byte stands for itself. JSON objects and arrays need no quotes.\nOptions "
-                  "may follow a command; \"help COMMAND\" "
-                  "lists them.\nAliases:");
+    buffer_printf(
+        into,
+        "\nKeys and values may be quoted. Within \"...\" and outside of quotes, \\xNN "
+        "\\n \\r \\t \\\\ \\\" \\' and an escaped space stand for one byte each; within '...' "
+        "every byte stands for itself. JSON objects and arrays need no quotes.\nOptions "
+        "may follow a command; \"help COMMAND\" "
+        "lists them.\nAliases:");
     for (size_t i = 0; i < ALIASES_COUNT; i++)
         if (aliases[i].command)
             buffer_printf(into, "%s %s (%s)", i ? "," : "", aliases[i].name, aliases[i].command);
@@ -197,19 +200,18 @@ static void command_append_help(struct buffer *into)
 static int command_help(const struct invocation *invocation)
 {
     struct buffer text = {0};
-    if (invocation->words_count == 1) {
+    const struct word *topic = &invocation->words[1];
+    if (invocation->words_count == 1)
         command_append_help(&text);
-        return print_result(invocation, &text);
-    }
-    if (word_is(&invocation->words[1], "options")) {
+    else if (word_is(topic, "options"))
         help_append_options(NULL, &text);
-        return print_result(invocation, &text);
-    }
-    const struct command *command = command_find(&invocation->words[1]);
-    if (!command)
-        return fail_unknown(invocation, &invocation->words[1]);
-    help_append_command(command, &text);
-    return print_result(invocation, &text);
+    else if (word_is(topic, "variables"))
+        help_append_variables(&text);
+    else if (command_find(topic))
+        help_append_command(command_find(topic), &text);
+    else
+        return fail_unknown(invocation, topic);
+    return print_result(invocation, help_wrap(&text));
 }
 
 static int run_timed(const struct command *command, const struct invocation *invocation)
@@ -259,7 +261,7 @@ int command_run(const struct invocation *invocation)
     if (invocation->options->help) {
         struct buffer text = {0};
         help_append_command(command, &text);
-        return print_result(invocation, &text);
+        return print_result(invocation, help_wrap(&text));
     }
     if (operands < command->operands_min || operands > command->operands_max)
         return session_fail(invocation->session, NULL, EXIT_CODE_USAGE, "usage: %s%s%s",

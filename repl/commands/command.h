@@ -13,7 +13,7 @@ struct command {
     int (*fn)(const struct invocation *invocation);
     bool takes_key;      /* KEY, PREFIX, FROM and TO in `usage` are keys */
     bool changes;        /* keys, or something else that is stored */
-    const char *actions; /* what ACTION in `usage` can be */
+    const char *actions; /* what ACTION in `usage` can be; for help, its other topics */
     const char *subject; /* the heading in the help; NULL: that of the previous row */
 };
 

@@ -4,34 +4,117 @@
 #include <string.h>
 
 #define TEXT_COLUMN 23
-#define COLUMNS_MAX 100u
+#define PIPE_COLUMNS 100u
+#define NARROW_COLUMNS 60u /* with fewer, a description begins below its name */
+#define NARROW_INDENT 6u
+
+/* What an option means for these commands, where the text in the table of options is too general. */
+static const struct meaning {
+    const char *option, *commands, *help;
+} meanings[] = {
+    {"--at", "get scan du export pull", "read the state at " OPTIONS_MOMENT},
+    {"--at", "watch", "begin at " OPTIONS_MOMENT},
+    {"--at", "diff", "compare the current value with that at " OPTIONS_MOMENT},
+    {"--at", "revert", "restore the state at " OPTIONS_MOMENT},
+    {"--since", "log", "with --prefix or --glob: list the changes since " OPTIONS_MOMENT},
+    {"--limit", "du", "show the N largest folders (default 20)"},
+    {"--limit", "log", "list only the newest N changes"},
+    {"--delimiter", "du", "the names of folders end with TEXT (default /)"},
+    {"--authors", "log", "show who made each change (the default on a terminal)"},
+    {"--ttl", "put", "delete the key after this time, unless it is written again (default: never)"},
+    {"--ttl", "lock elect", "release the lock this long after its owner has died (default 10s)"},
+    {"--prefix", "scan watch du export locks", "has no effect: the operand is always a prefix"},
+    {"--author", "revert",
+     "only keys that this client changed last, such as token:alice; implies --glob"},
+    {"--if-absent", "put", "only if the key does not exist; otherwise the exit code is 4"},
+    {"--raw", "scan watch log revert", "do not escape the bytes of values"},
+    {"--delete", "push", "also delete the keys that have no file"},
+    {"--delete", "pull", "also delete the files that have no key"},
+    {"--watch", "env", "restart the program when its variables change"},
+};
+
+static const struct variable {
+    const char *name, *help;
+} variables[] = {
+    {"CONURE_SETTINGS", "the default of --settings"},
+    {"CONURE_SERVER", "the default of --server"},
+    {"CONURE_TOKEN", "the access token, unless --token-file is given"},
+    {"CONURE_CACERT", "the default of --cacert"},
+    {"CONURE_CLIENT_CERT", "the default of --cert"},
+    {"CONURE_CLIENT_KEY", "the default of --key"},
+    {"XDG_CONFIG_HOME", "contains the settings file conure/shell.yaml (default ~/.config)"},
+    {"XDG_STATE_HOME", "contains the history of commands in conure/ (default ~/.local/state)"},
+    {"NO_COLOR", "if it is not empty, errors are not shown in red"},
+    {"CONURE_FENCE", "set for the program of lock and elect: the fencing token"},
+    {"CONURE_NEW", "set for the command of pull --check: the folder with the new files"},
+};
+
+/* Appends the line that begins at `text`, and returns the next one. */
+static const char *wrap_line(const char *text, size_t width, struct buffer *into)
+{
+    size_t column = 0, indent = strspn(text, " ");
+    while (*text && *text != '\n') {
+        size_t gap = strspn(text, " ");
+        bool has_tab = text[gap] == '\t', is_below = has_tab && width < NARROW_COLUMNS;
+        text += gap + has_tab;
+        size_t length = strcspn(text, " \t\n");
+        if (has_tab)
+            indent = is_below ? NARROW_INDENT : column + gap;
+        if (is_below || (column && column + gap + length > width)) {
+            buffer_printf(into, "\n");
+            column = 0;
+            gap = indent;
+        }
+        gap = gap + length > width ? 0 : gap;
+        buffer_printf(into, "%*s%.*s", (int)gap, "", (int)length, text);
+        column += gap + length;
+        text += length;
+    }
+    buffer_printf(into, "\n");
+    return text + (*text == '\n');
+}
+
+struct buffer *help_wrap(struct buffer *text)
+{
+    struct buffer wrapped = {0};
+    size_t width = display_of_process().out_is_terminal ? display_size().columns : PIPE_COLUMNS;
+    buffer_append(text, "", 1);
+    for (const char *line = (const char *)text->bytes; *line;)
+        line = wrap_line(line, width, &wrapped);
+    buffer_free(text);
+    *text = wrapped;
+    return text;
+}
+
+void help_append_variables(struct buffer *into)
+{
+    for (size_t i = 0; i < sizeof(variables) / sizeof(*variables); i++)
+        buffer_printf(into, "  %-*s\t%s\n", TEXT_COLUMN - 2, variables[i].name, variables[i].help);
+}
 
 void help_append_usage(const struct command *command, struct buffer *into)
 {
     size_t name_bytes = strlen(command->name);
     int usage_width = name_bytes > 8 ? 28 - (int)name_bytes : 20;
-    buffer_printf(into, "  %-8s %-*s  %s\n", command->name, usage_width, command->usage,
+    buffer_printf(into, "  %-8s %-*s  \t%s\n", command->name, usage_width, command->usage,
                   command->help);
 }
 
-/* Appends the names of the option, and `text` beside them in as many lines as it needs. */
 static void append_option(const struct option_row *option, const char *text, struct buffer *into)
 {
     char names[64];
-    size_t line_begin = into->length;
     snprintf(names, sizeof(names), "%s%s%s %s", option->name, option->also ? ", " : "",
              option->also ? option->also : "", option->value ? option->value : "");
-    buffer_printf(into, "  %-*s", TEXT_COLUMN - 3, names);
-    while (*text) {
-        size_t length = strcspn(text, " ");
-        if (into->length - line_begin + length >= COLUMNS_MAX) {
-            line_begin = into->length + 1;
-            buffer_printf(into, "\n%*s", TEXT_COLUMN - 1, "");
-        }
-        buffer_printf(into, " %.*s", (int)length, text);
-        text += length + (text[length] == ' ');
-    }
-    buffer_printf(into, "\n");
+    buffer_printf(into, "  %-*s  \t%s\n", TEXT_COLUMN - 4, names, text);
+}
+
+static const char *describe(const struct option_row *option, const struct command *command)
+{
+    for (size_t i = 0; i < sizeof(meanings) / sizeof(*meanings); i++)
+        if (!strcmp(option->name, meanings[i].option) &&
+            word_is_listed(command->name, meanings[i].commands))
+            return meanings[i].help;
+    return option->help;
 }
 
 void help_append_command(const struct command *command, struct buffer *into)
@@ -41,7 +124,7 @@ void help_append_command(const struct command *command, struct buffer *into)
         buffer_printf(into, "\noptions:\n");
     for (unsigned i = 0; options_row(i); i++)
         if (word_is_listed(options_row(i)->name, command->options))
-            append_option(options_row(i), options_row(i)->help, into);
+            append_option(options_row(i), describe(options_row(i), command), into);
     buffer_printf(
         into, "\n\"help options\" also shows the options for every command, such as --server.\n");
 }
@@ -59,7 +142,7 @@ void help_append_subjects(struct buffer *into)
     for (unsigned i = 0; command_row(i); i++) {
         const struct command *command = command_row(i), *next = command_row(i + 1);
         if (command->subject)
-            buffer_printf(into, "  %-*s", TEXT_COLUMN - 2, command->subject);
+            buffer_printf(into, "  %-*s\t", TEXT_COLUMN - 2, command->subject);
         buffer_printf(into, "%s%s", command->name, next && !next->subject ? ", " : "\n");
     }
 }

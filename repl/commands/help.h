@@ -3,6 +3,13 @@
 
 #include "repl/commands/command.h"
 
+/* Breaks the lines of `text` between words, at the width of the terminal, and returns `text`. A tab
+ * marks the column in which a line continues. The texts of the other functions contain such tabs. */
+struct buffer *help_wrap(struct buffer *text);
+
+/* Appends the environment variables that the shell reads or sets. */
+void help_append_variables(struct buffer *into);
+
 /* Appends the line of a command in the list of all commands. */
 void help_append_usage(const struct command *command, struct buffer *into);
 
