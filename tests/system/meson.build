@@ -220,6 +220,8 @@ test('usage', usage, suite: 'integration', timeout: 300, depends: binaries,
 test('usage_ten_million', usage, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), 'TenMillion'])
 
+test('shell', find_program('clients/shell.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: meson.project_build_root())
 test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
