@@ -137,14 +137,14 @@ def create_cluster():
 
 def undo_failed_move():
     operator.follow("Prepare")
-    move, = (command for command, _ in operator.sections["Move"] if "--start" in command)
+    move, = (command for command, _ in operator.sections["Migrate"] if "--start" in command)
     operator.type("set -o pipefail; " + move.replace("--now conuredb", "--now misspelt"), code=4)
-    operator.follow("If the move fails")
+    operator.follow("If the migration fails")
 
 
 def move():
     before = await_pods()
-    operator.follow("Move")
+    operator.follow("Migrate")
     operator.type("ps -o user= -p $(cat /var/lib/conuredb/run/raftd.lock)", "conuredb")
     wait_for("etcd's pod is deleted", lambda: not etcd_pods())
     equal(await_pods(), before)
@@ -156,7 +156,7 @@ def upgrade_command(kubeadm="kubeadm"):
 
 def put_manifest_back():
     """With the commands for a failed move, which also try to put the data back."""
-    for command, _ in operator.sections["If the move fails"]:
+    for command, _ in operator.sections["If the migration fails"]:
         if " mv " in command:
             operator.type(command)
     assert MANIFEST.exists()
@@ -237,7 +237,7 @@ def upgrade():
 
 
 def move_back():
-    operator.follow("Move back")
+    operator.follow("Migrate back")
     wait_for("etcd's pod is ready", lambda: node.ready_pods()["etcd"])
     operator.type("kubeadm certs check-expiration", "...etcd-server...")
 

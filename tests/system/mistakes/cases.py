@@ -41,7 +41,7 @@ PROCEDURES = {
     "moment": Procedure("point-in-time.md", ("Restore the cluster to a moment",), ("Enable the continuous backup",),
                         data=(("greeting", "hello"), ("shop/price", "10")), is_new=True),
     "recover": Procedure("quorum-loss.md", ("Recover from one node",), is_new=True),
-    "move": Procedure("move.md", ("Prepare", "Move while etcd runs"), ("The example cluster",), is_set_up=False),
+    "move": Procedure("move.md", ("Prepare", "Migrate while etcd runs"), ("The example cluster",), is_set_up=False),
 }
 
 
