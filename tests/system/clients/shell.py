@@ -78,7 +78,7 @@ class Shell(unittest.TestCase):
             for _ in range(60):
                 os.write(terminal, b"\t")
                 text = self.read(terminal, f"\a|{PROMPT}{line}")
-                if text.endswith(PROMPT + line):
+                if PROMPT + line in text:
                     return text[text.index("\n") + 1:text.rindex("\n")]
             self.fail(f"Tab lists nothing after '{line}'")
 
@@ -134,11 +134,18 @@ class Shell(unittest.TestCase):
 
     def test_status(self):
         def names(text):
-            return [line.partition(" ")[0] for line in text.splitlines() if not line.startswith("scrub_time")]
+            return [line.partition(" ")[0] for line in text.splitlines()]
+
+        def sample():
+            """A node that has just started may gain or lose a field between two requests."""
+            before = list(json.loads(self.shown("status --json")))
+            found = before, names(self.shell("status")), names(self.shown("status"))
+            return "conditions" not in before and list(self.node.status()) == before and found
+
         first = "node_id state leader_id leader_url members version keys file_bytes applied_index undo_reach".split()
-        fields = names("\n".join(json.loads(self.shown("status --json"))))
-        self.assertEqual(names(self.shell("status")), fields)
-        self.assertEqual(names(self.shown("status")), [*first, "", *(name for name in fields if name not in first)])
+        fields, piped, shown = wait_for("the same fields twice", sample)
+        self.assertEqual(piped, fields)
+        self.assertEqual(shown, [*first, "", *(name for name in fields if name not in first)])
         subprocess.run([f"{BUILD}/conure-launch", "stop", "storaged", f"--data-dir={self.node.data}"], check=True)
         wait_for("the problem at the top", lambda: "conditions" in names(self.shown("status"))[:2])
 
