@@ -203,7 +203,7 @@ def learner(scene):
 
 @dataclasses.dataclass
 class Row:
-    text: str  # for the manual
+    text: str  # for RESULTS.md
     ailment: typing.Callable
     arguments: tuple = ()
     code: str = ""  # of reasons.def; the node must show it

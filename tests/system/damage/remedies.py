@@ -79,7 +79,7 @@ class Alone(unittest.TestCase):
         files.overwrite(files.store_of(node), 0, bytes(20 * files.PAGE))
         self.check_refusal("meta pages")
         node.data, node.name = node.data.rename(node.folder / "data"), "node1"
-        script, = re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text())
+        script, = re.findall(r"(?s)```sh\n(mv .*?)```", PAGE.read_text())
         subprocess.run(["sh", "-ec", script], cwd=node.folder, env={"PATH": f"{BUILD}:{os.defpath}"}, check=True)
         self.assertEqual(values_in(node.start().shell("export")), VALUES)
 

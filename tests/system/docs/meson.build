@@ -23,6 +23,7 @@ foreach name, document : {
   'point_in_time': 'deploy/docs/point-in-time.md',
   'production': 'deploy/docs/production.md',
   'quorum_loss': 'deploy/docs/quorum-loss.md',
+  'troubleshooting': 'deploy/docs/troubleshooting.md',
   'quota': 'deploy/docs/quota.md',
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',

@@ -186,9 +186,15 @@ class Site:
             shutil.rmtree(other)
 
     def install(self, names):
-        self.boot()
+        if not self.hosts:
+            self.boot()
         for name in names:
             self.type_on(self.hosts[name], INSTALL)
+
+    def start_default_node(self, names):
+        for name in names:
+            self.type_on(self.hosts[name], "conure-launch > default.log 2>&1 &")
+            self.type_on(self.hosts[name], "conure-launch ready http://localhost:8081 --wait")
 
     def start_open_cluster(self, names):
         self.install([*names, "admin"])
@@ -254,7 +260,7 @@ class Site:
 
 
 EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "isolate": Site.isolate, "keep only": Site.keep_only,
-          "the archive is installed on": Site.install,
+          "the archive is installed on": Site.install, "a default node runs on": Site.start_default_node,
           "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
           "files of root fail the dry run on": Site.refuse_owner, "nginx runs on": Site.start_nginx,
