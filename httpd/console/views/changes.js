@@ -112,7 +112,7 @@ export function open(place, address) {
   for (const control of [input, event])
     control.addEventListener('change', () => replaceAddress('changes', keyOfText(input.value), {event: event.value}));
   fill(place, h('h1', {}, 'Changes'),
-    h('div', {class: 'bar'}, h('label', {for: 'changes-prefix'}, 'Keys that begin with'), input, event, pause), state, lines);
+    h('div', {class: 'bar'}, h('label', {for: 'changes-prefix'}, 'Key prefix'), input, event, pause), state, lines);
   const end = every(ASK_MS, update);
   return {
     show(next) {

@@ -137,7 +137,7 @@ export function openEditor(place, {key, isReadOnly, onCheck}) {
     const button = (text, label, index) =>
       h('button', {type: 'button', 'aria-label': label, disabled: !parts[index], onclick: () => turnTo(index)}, text);
     bar.hidden = parts.length < 2;
-    fill(bar, button('‹', 'The part before', current - 1), choice, button('›', 'The next part', current + 1));
+    fill(bar, button('‹', 'Previous part', current - 1), choice, button('›', 'Next part', current + 1));
   }
 
   function showStrings() {

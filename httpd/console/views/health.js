@@ -19,13 +19,13 @@ export function majorityOf(voters) {
   return {count: voters.length, needed, answering, spare: answering - needed};
 }
 
-/** 'A change needs 2 of the 3 nodes, so one may fail.' */
+/** 'A write needs 2 of the 3 nodes, so one may fail.' */
 export function describeMajority({count, needed, answering, spare}) {
   const nodes = count === 1 ? 'the only node' : count === 2 ? 'both nodes' : `${needed} of the ${count} nodes`;
   const mayFail = spare > 1 ? spare : spare ? 'one' : 'none';
   if (spare < 0)
-    return `A change needs ${nodes}, but ${answering ? `only ${answering}` : 'none'} can be reached.`;
-  return `A change needs ${nodes}, ` + (answering === count ? `so ${mayFail} may fail.`
+    return `A write needs ${nodes}, but ${answering ? `only ${answering}` : 'none'} can be reached.`;
+  return `A write needs ${nodes}, ` + (answering === count ? `so ${mayFail} may fail.`
     : `and ${answering} can be reached: ${spare ? `${mayFail} more` : 'no other'} may fail.`);
 }
 
@@ -50,8 +50,8 @@ function findSilent(cluster) {
     if (!member.http_url)
       return `A member was added at ${member.address}, but has not started yet.`;
     const since = member.unreachable_since_ms;
-    const last = since ? ` Its last answer was ${duration(cluster.time_ms - since)} ago, at ${timeText(since)}.` : '';
-    return `${member.id} does not answer.${last}` + (member.lag_entries ? ` It is ${entriesOf(member)} behind.` : '');
+    const last = since ? ` It was last seen ${duration(cluster.time_ms - since)} ago, at ${timeText(since)}.` : '';
+    return `${member.id} is unreachable.${last}` + (member.lag_entries ? ` It is ${entriesOf(member)} behind.` : '');
   });
 }
 
@@ -83,7 +83,7 @@ function findRestarts(cluster) {
     const first = samples[0], last = samples.at(-1), time = duration(last.time_ms - first.time_ms);
     const countOf = name => last.daemons[name].restarts - (first.daemons[name] ?? last.daemons[name]).restarts;
     return Object.keys(last.daemons).filter(name => countOf(name) > RESTARTS).map(name =>
-      `${name} of ${id} ends again and again: it was restarted ${countOf(name)} times within ${time}. ` +
+      `${name} of ${id} keeps crashing: it was restarted ${countOf(name)} times within ${time}. ` +
       'Its log says why.');
   });
 }
@@ -104,7 +104,7 @@ function findEvenNumber(cluster) {
 export function problemsOf(cluster) {
   if (!isMember(cluster))
     return [{kind: 'bad', text: `${cluster.node_id}, which has sent this page, does not belong to the cluster. ` +
-      'Use the page of another node.'}];
+      'Use the console of another node.'}];
   const warnings = [findSilent, findConditions, findFullDisks, findRestarts, findLate, findVersions, findEvenNumber];
   return [...findLeader(cluster).map(text => ({kind: 'bad', text})),
           ...warnings.flatMap(find => find(cluster)).map(text => ({kind: 'warn', text}))];

@@ -80,7 +80,7 @@ export function open(place, address) {
 
   input.addEventListener('change', () => go('leases', input.value.trim()));
   fill(place, h('h1', {}, 'Leases'),
-    h('p', {class: 'hint'}, 'Keys of a lease are deleted together when its time is over, unless its client renews it. ' +
+    h('p', {class: 'hint'}, 'Keys of a lease are deleted together when it expires, unless its client renews it. ' +
       'Each lock, and each key that expires, has a lease, too.'),
     h('div', {class: 'bar'}, h('label', {for: 'lease-id'}, 'From id'), input), state,
     tableOf(['Lease', 'Keys', 'Time left'], body), h('div', {class: 'bar'}, toFirst, toNext));

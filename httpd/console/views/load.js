@@ -1,4 +1,4 @@
-/* Who loads the cluster: the busiest clients and prefixes, added up over the nodes. A node tells them only to a token that may
+/* Load: the busiest clients and prefixes, added up over the nodes. A node tells them only to a token that may
  * read all keys. */
 
 import {addressOf} from '../core/address.js';
@@ -54,7 +54,7 @@ function tableOf(title, rows, nameOf) {
 /** Returns a function that shows the members of GET /load.
  * @param {HTMLElement} place */
 export function openLoad(place) {
-  const title = h('h2', {}, 'Who loads the cluster'), tables = h('div'), note = h('p', {class: 'hint'});
+  const title = h('h2', {}, 'Load'), tables = h('div'), note = h('p', {class: 'hint'});
   let shown = '';
   place.append(title, tables, note);
   return (/** @type {Member[]} */ members) => {

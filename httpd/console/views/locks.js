@@ -24,7 +24,7 @@ async function askToRelease({name, owner, queue}) {
     return;
   }
   const answer = await ask(`Release the lock ${title}?`, [
-    h('p', {}, h('strong', {}, clientText(owner)), ' does not notice before it renews the lock, or its time is over: in at most ',
+    h('p', {}, h('strong', {}, clientText(owner)), ' does not notice before it renews the lock, or the lock expires: in at most ',
       secondsText(Math.ceil(lease.remaining_s)), '. Until then, it may go on with what the lock protects.'),
     h('p', {}, next ? ['The next in the queue is ', h('strong', {}, clientText(next)), ', and gets the lock at once.']
       : 'Nobody waits, so the lock will be free.'),
@@ -46,7 +46,7 @@ function makeRow(lock, update) {
   };
   return h('tr', {}, h('th', {scope: 'row', class: 'mono'}, title),
     cell('Held by', owner.client ? h('strong', {}, owner.client) : h('span', {class: 'faint'}, 'a client without a name'),
-      h('div', {class: 'faint'}, `fence number ${owner.fence}, `,
+      h('div', {class: 'faint'}, `fencing token ${owner.fence}, `,
         h('a', {href: addressOf('leases', owner.lease)}, `lease ${owner.lease}`))),
     cell('Time left', timeLeft()),
     cell('Waiting', queue.length ? h('ol', {}, queue.map(client => h('li', {}, clientText(client))))
@@ -83,7 +83,7 @@ function stateText({items, next, isPartial}, text) {
     return !text ? 'No client holds a lock.'
       : `No client holds a lock whose name ${isPartial ? 'begins with' : 'contains'} this text.`;
   return !next ? ''
-    : `These are the first ${items.length.toLocaleString()} locks. Enter the beginning of a name to find others.`;
+    : `These are the first ${items.length.toLocaleString()} locks. Enter a prefix to find others.`;
 }
 
 export function open(place, address) {
@@ -107,7 +107,7 @@ export function open(place, address) {
     } catch (error) {
       body.replaceChildren();
       showProblem(state, error.status === 403 && !text
-        ? new Error('Your token may show only some locks. Enter the beginning of their names, for example app/.') : error);
+        ? new Error('Your token may show only some locks. Enter their prefix, for example app/.') : error);
     }
   }
 
@@ -116,7 +116,7 @@ export function open(place, address) {
     h('p', {class: 'hint'}, 'These are native locks. The locks of etcd clients are separate: they are keys below NAME/, and do ' +
       'not exclude a native lock of the same name.'),
     h('div', {class: 'bar'}, h('label', {for: 'lock-name'}, 'Find a lock'), input), state,
-    tableOf(['Lock', 'Held by', 'Time left', 'Waiting, in this order'], body));
+    tableOf(['Lock', 'Held by', 'Time left', 'Queue'], body));
   const ends = [every(REFRESH_MS, update), countDown(body)];
   return {
     show(next) {

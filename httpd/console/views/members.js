@@ -16,13 +16,13 @@ const warn = text => h('p', {class: 'problem', role: 'alert'}, text);
 function describeAfter(voters) {
   const majority = majorityOf(voters);
   return [h('p', {}, `Afterwards: ${describeMajority(majority)}`), majority.spare < 0 && warn(
-    'The majority would be lost: reads still work, but nothing can be changed any more, not even the members.')];
+    'The quorum would be lost: reads still work, but nothing can be changed any more, not even the members.')];
 }
 
 /** A warning if there is no majority even now. */
 function warnNow(cluster) {
   return majorityOf(votersOf(cluster)).spare < 0 &&
-    warn('There is no majority now. This change has to wait for it, like any other.');
+    warn('There is no quorum now. This change has to wait for it, like any other.');
 }
 
 /* ---- remove, transfer ---- */
@@ -32,7 +32,7 @@ export async function removeNode(cluster, {id}) {
   const answer = await ask(`Remove ${id}?`, [
     describeAfter(votersOf({members: others})), warnNow(cluster),
     h('p', {}, `Then switch ${id} off. To use it again, it must start with an empty data_dir.`),
-    id === cluster.node_id && h('p', {}, 'This page comes from this node. Go on with the page of another one: ',
+    id === cluster.node_id && h('p', {}, 'This page comes from this node. Continue in the console of another one: ',
       others.filter(member => member.reachable).map(member =>
         [h('a', {href: `${member.http_url}/#/cluster`}, member.id), ' '])),
   ], [{value: 'remove', text: `Remove ${id}`, kind: 'danger'}]);
@@ -45,7 +45,7 @@ export async function removeNode(cluster, {id}) {
 
 export async function makeLeader(cluster, {id}) {
   const answer = await ask(`Make ${id} the leader?`, [
-    h('p', {}, `The majority stays as it is. ${describeMajority(majorityOf(votersOf(cluster)))}`), warnNow(cluster),
+    h('p', {}, `The quorum stays as it is. ${describeMajority(majorityOf(votersOf(cluster)))}`), warnNow(cluster),
     h('p', {}, 'Changes wait for a moment, until the new leader has begun.'),
   ], [{value: 'transfer', text: `Make ${id} the leader`, kind: 'primary'}]);
   if (answer)
@@ -89,7 +89,7 @@ function joinForm(id) {
       showProblem(answer, error));
   };
   return h('details', {}, h('summary', {}, 'It already runs, but without seeds'),
-    h('label', {for: 'raft-address'}, 'Its raft_addr'), address, answer,
+    h('label', {for: 'raft-address'}, 'Raft address (raft_addr)'), address, answer,
     h('div', {class: 'actions'}, h('button', {type: 'button', onclick: join}, 'Add it')));
 }
 
@@ -126,7 +126,7 @@ async function setUp(cluster, old, title, texts) {
   host.addEventListener('input', update);
   update();
   await ask(title, [texts,
-    h('label', {for: 'new-id'}, 'Its node_id'), id, h('label', {for: 'new-host'}, 'The address of its machine'), host,
+    h('label', {for: 'new-id'}, 'Node ID'), id, h('label', {for: 'new-host'}, 'Host name or IP address'), host,
     ways, progress, !old && joinForm(id),
   ], []);
   stop();
@@ -145,5 +145,5 @@ export function replaceNode(cluster, old) {
   return setUp(cluster, old, `Replace ${old.id}`, [
     h('p', {}, 'If its machine or its disk is lost, another one takes its place, with the same node_id and an empty ' +
       `data_dir. Until it has all data: ${describeMajority(meanwhile)}`),
-    meanwhile.spare < 0 && warn('The others have no majority. Without it, the node cannot be replaced.')]);
+    meanwhile.spare < 0 && warn('The others have no quorum. Without it, the node cannot be replaced.')]);
 }

@@ -46,7 +46,7 @@ export function openMoment(place, address) {
   const past = h('div', {class: 'past bar'}, title, oldest, from, slider, h('span', {class: 'faint'}, 'now'), field,
     h('button', {class: 'primary', onclick: () => choose(null)}, 'Back to now'));
   place.append(h('div', {class: 'bar', role: 'group', 'aria-label': 'Which moment is shown'},
-    h('span', {class: 'faint label'}, 'Show the keys of'), now,
+    h('span', {class: 'faint label'}, 'Show keys as of'), now,
     choices.map(([text, ms]) => h('button', {onclick: () => choose(atOf(Date.now() - ms))}, text)),
     h('button', {onclick: chooseOther}, 'Other time …'), deleted), past);
 

@@ -11,7 +11,7 @@ function stateOf(member) {
   if (!member.http_url)
     return ['warn', 'has not started yet'];
   if (!member.reachable)
-    return ['warn', 'does not answer'];
+    return ['warn', 'unreachable'];
   if (member.lag_entries)
     return ['warn', `is behind, because ${member.lag_reason}`];
   if (conditionsOf(member).length)
@@ -36,17 +36,17 @@ function factsOf(member) {
   const daemons = Object.values(sample?.daemons ?? {});
   const uptime = Math.max(0, ...daemons.map(daemon => daemon.uptime_s ?? 0)); // 0: not known
   return [
-    ['Behind', member.lag_entries === 0 ? 'no'
+    ['Lag', member.lag_entries === 0 ? 'none'
       : member.lag_entries && `${plural(member.lag_entries, 'entry', 'entries')}, ${duration(member.lag_ms)}`],
     ['Disk', sample && describeDisk(sample)],
     ['Memory', running && size(sum(daemons.map(daemon => daemon.memory_bytes)))],
-    ['Runs for', running && uptime && duration(1000 * uptime)],
+    ['Uptime', running && uptime && duration(1000 * uptime)],
     ['Restarts', running && describeRestarts(sample.daemons)],
     ['Round trip', member.round_trip_us && `${number(member.round_trip_us / 1000)} ms`],
     ['Version', member.version],
-    ['Address', member.address],
-    ['Its page', member.http_url &&
-      h('a', {href: `${member.http_url}/#/cluster`}, member.http_url.replace(/^.*:\/\//, ''))],
+    ['Raft address', member.address],
+    ['URL', member.http_url &&
+      h('a', {href: `${member.http_url}/#/cluster`}, member.http_url)],
   ].filter(([, value]) => value);
 }
 

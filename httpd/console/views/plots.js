@@ -19,13 +19,13 @@ const memoryOf = sample => sum(Object.values(sample.daemons).map(daemon => daemo
 const kinds = [
   {title: 'Requests per second', merge: sum,
    parts: ['reads', 'writes', 'lists', 'watches', 'others', 'errors'].map(name => [name, rate(name)])},
-  {title: 'ms per request (slowest node)', merge: values => Math.max(...values),
+  {title: 'Request latency (ms, slowest node)', merge: values => Math.max(...values),
    parts: ['read', 'write'].flatMap(name => ['p50', 'p99'].map(part =>
      [`${name}s ${part}`, sample => sample[`${name}_${part}_ms`]]))},
   {title: 'Log syncs per second', value: rate('log_syncs')},
-  {title: 'ms per log sync', value: sample => sample.log_sync_ms},
-  {title: 'Entries behind the others', value: sample => sample.lag_entries},
-  {title: 'MiB of memory', value: memoryOf},
+  {title: 'Log sync latency (ms)', value: sample => sample.log_sync_ms},
+  {title: 'Replication lag (entries)', value: sample => sample.lag_entries},
+  {title: 'Memory (MiB)', value: memoryOf},
 ];
 
 /* ---- samples ---- */

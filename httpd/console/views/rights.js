@@ -14,7 +14,7 @@ export function showRights({read, write, cluster, tokens}) {
   const only = (verb, prefixes) => prefixes.filter(prefix => !both.includes(prefix)).map(prefix => [verb, keysText(prefix)]);
   const lines = [
     ...both.map(prefix => ['reads and writes ', keysText(prefix)]), ...only('reads ', read), ...only('writes ', write),
-    cluster && 'adds and removes nodes', tokens && 'creates and deletes tokens, and can so give itself all rights',
+    cluster && 'adds and removes nodes', tokens && 'creates and deletes tokens, and can so give itself all permissions',
   ].filter(Boolean);
   return h('ul', {class: 'allowed'}, lines.length ? lines.map(line => h('li', {}, line)) : h('li', {}, 'nothing'));
 }
@@ -23,7 +23,7 @@ export function showRights({read, write, cluster, tokens}) {
 function prefixesField(id, verb, isAll) {
   const all = h('input', {type: 'checkbox', id: `${id}-all`, checked: isAll});
   const some = h('textarea', {id, spellcheck: 'false', class: 'mono', placeholder: 'app/'});
-  const these = h('div', {hidden: isAll}, h('label', {for: id}, 'Those that begin with one of these lines'), some);
+  const these = h('div', {hidden: isAll}, h('label', {for: id}, 'Prefixes, one per line'), some);
   all.addEventListener('change', () => { these.hidden = all.checked; });
   return {
     element: h('fieldset', {}, h('legend', {}, `Keys and locks that it may ${verb}`),
@@ -36,8 +36,8 @@ function problemOf({id, read, write, cluster, tokens}, known) {
   const long = [...read, ...write].find(prefix => new TextEncoder().encode(prefix).length > KEY_MAX);
   return !ID.test(id) ? 'The name must have 1 to 64 letters without accents, digits, dots, underscores or hyphens.'
     : known.some(token => token.id === id) ? `There is already a token with the name ${id}.`
-    : !read.length && !write.length && !cluster && !tokens ? 'Choose what the token allows.'
-    : read.length + write.length > PREFIXES_MAX ? `A token has at most ${PREFIXES_MAX} beginnings of keys.`
+    : !read.length && !write.length && !cluster && !tokens ? 'Choose at least one permission.'
+    : read.length + write.length > PREFIXES_MAX ? `A token has at most ${PREFIXES_MAX} prefixes.`
     : long ? `This is longer than a key can be: ${long.slice(0, 40)}…` : '';
 }
 
@@ -49,7 +49,7 @@ function hintOf({read, write, tokens}, known) {
     : open ? `${open} also allows ${open}2 and ${open}-old/. For a folder only, enter ${open}/` : '';
 }
 
-/** The form for a further token, which calls submit(token, isUsed). The first one should have all rights, and this tab has to
+/** The form for a further token, which calls submit(token, isUsed). The first one should have all permissions, and this tab has to
  * use it, because it needs a token from then on. */
 export function rightsForm(known, submit) {
   const isFirst = !known.length;
@@ -63,7 +63,7 @@ export function rightsForm(known, submit) {
                           tokens: tokens.checked});
   const form = h('form', {class: 'rights', oninput: () => { hint.textContent = hintOf(valueOf(), known); }},
     h('label', {for: 'token-id'}, 'Name'), id, read.element, write.element, choice(cluster, 'May add and remove nodes'),
-    choice(tokens, 'May create and delete tokens, and so give itself all rights'),
+    choice(tokens, 'May create and delete tokens, and so give itself all permissions'),
     choice(isUsed, 'Use the new token in this tab'), hint, problem, h('button', {class: 'primary'}, 'Create the token'));
   form.addEventListener('submit', event => {
     event.preventDefault();

@@ -68,7 +68,7 @@ const noTokens = () => [
   h('p', {}, h('strong', {}, 'There is no token yet.'),
     ' Everybody on the machines of the nodes may do everything, and clients on other machines are refused.'),
   h('p', {class: 'problem'}, 'From the first token on, every client needs one, also those that work now without.'),
-  h('p', {}, 'So create a token with all rights first, use it in this tab, and then create one for each program.'),
+  h('p', {}, 'So create a token with all permissions first, use it in this tab, and then create one for each program.'),
 ];
 
 function showTokens(place, tokens, update) {
@@ -81,7 +81,7 @@ function showTokens(place, tokens, update) {
     return h('tr', {}, h('th', {scope: 'row'}, token.id, isUsed && h('div', {class: 'faint'}, 'used in this tab')),
       h('td', {}, showRights(token)), h('td', {}, action('Delete …', token.id, erase)));
   };
-  fill(place, tokens.length ? tableOf(['Token', 'What it allows'], h('tbody', {}, tokens.map(rowOf))) : noTokens());
+  fill(place, tokens.length ? tableOf(['Token', 'Permissions'], h('tbody', {}, tokens.map(rowOf))) : noTokens());
 }
 
 export function open(place) {

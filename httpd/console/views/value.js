@@ -51,7 +51,7 @@ function expiryText({id, ttl_s: ttl, end}) {
 export function openValue(place, {key, options}) {
   const isReadOnly = Boolean(options.at);
   const choice = h('select', {'aria-label': 'Format', onchange: () => changeFormat(choice.value)});
-  const layOut = h('button', {type: 'button', onclick: tidy}, 'Lay out');
+  const layOut = h('button', {type: 'button', onclick: tidy}, 'Pretty-print');
   const save = h('button', {type: 'button', class: 'primary', title: 'Ctrl+S', onclick: () => attempt(store)}, 'Save');
   const erase = h('button', {type: 'button', class: 'danger', onclick: () => attempt(deleteKey)}, 'Delete');
   const button = (text, run) => h('button', {type: 'button', onclick: () => attempt(run)}, text);

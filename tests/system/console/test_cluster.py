@@ -47,11 +47,13 @@ class ClusterTest(unittest.TestCase):
 
     def test_leader_fails_and_httpd_restarts(self):
         browser = self.browser
-        browser.find("main", f"{self.leader.name} leads. A change needs 2 of the 3 nodes, so one may fail.")
+        browser.find("main", f"{self.leader.name} leads. A write needs 2 of the 3 nodes, so one may fail.")
+        for label in "Lag", "Uptime", "Raft address", "URL":
+            browser.find(".node dt", label)
         sample = browser.wait(self.sample_with_writes, "the writes are in the plot")
 
         self.leader.stop()
-        browser.find(".problems li", f"{self.leader.name} does not answer")
+        browser.find(".problems li", f"{self.leader.name} is unreachable")
         browser.find("main", "2 can be reached: no other may fail.")
         leader = leader_of(self.cluster)
         browser.find(f".node[aria-label={leader.name}] .role", "leader")
@@ -67,19 +69,19 @@ class ClusterTest(unittest.TestCase):
     def test_node_leaves_and_joins(self):
         browser = self.browser
         self.other.stop()
-        browser.find(".problems li", f"{self.other.name} does not answer")
+        browser.find(".problems li", f"{self.other.name} is unreachable")
         browser.click(f"[aria-label='Remove: {self.leader.name}']")
-        browser.find("dialog .problem", "The majority would be lost")
+        browser.find("dialog .problem", "The quorum would be lost")
         browser.click("dialog button.danger")
         browser.find(".notice", f"{self.other.name} is down")
         browser.click(f"[aria-label='Remove: {self.other.name}']")
-        browser.find("dialog", "Afterwards: A change needs both nodes, so none may fail.")
+        browser.find("dialog", "Afterwards: A write needs both nodes, so none may fail.")
         browser.click("dialog button.danger")
         browser.find(".notice", f"{self.other.name} was removed")
         browser.wait(lambda: len(browser.all(".node")) == 2, "two nodes are left")
 
         browser.click("button", "Add a node")
-        browser.find("dialog", "Afterwards: A change needs 2 of the 3 nodes, so one may fail.")
+        browser.find("dialog", "Afterwards: A write needs 2 of the 3 nodes, so one may fail.")
         command = browser.find("#new-command pre").text
         name = re.search(r"--node-id (\S+)", command).group(1)
         command = re.sub(r"(-addr 127.0.0.1):\d+", lambda match: f"{match.group(1)}:{free_port()}", command)
@@ -87,7 +89,7 @@ class ClusterTest(unittest.TestCase):
             launcher = subprocess.Popen(["sh", "-c", f"exec {command}"], cwd=self.cluster.folder, stderr=log,
                                         env={**os.environ, "PATH": f"{os.path.abspath(BUILD)}:{os.environ['PATH']}"})
         try:
-            browser.find(".notice", f"{name} is a member. A change needs 2 of the 3 nodes, so one may fail.")
+            browser.find(".notice", f"{name} is a member. A write needs 2 of the 3 nodes, so one may fail.")
             browser.find("h1", "All 3 nodes are healthy")
             browser.click(f"[aria-label='Make leader: {name}']")
             browser.click("dialog button.primary")

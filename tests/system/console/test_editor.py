@@ -79,8 +79,8 @@ class ValueTest(EditorTest):
         value = {f"name {number}": [number] for number in range(5000)}
         self.node.put("large.json", json.dumps(value).replace("], ", "],\n"))
         self.open("#/keys/large.json")
-        self.browser.click("button[aria-label='The next part']")
-        self.browser.click("button", "Lay out")
+        self.browser.click("button[aria-label='Next part']")
+        self.browser.click("button", "Pretty-print")
         self.browser.find(".panel [role=status]", "not saved")
         self.save()
         self.wait_for_value("large.json", json.dumps(value, indent=2))

@@ -35,7 +35,7 @@ class ReplaceTest(unittest.TestCase):
         """Returns the lines of each way."""
         dead.kill()
         shutil.rmtree(self.folder / "DIR" / dead.name)
-        self.browser.find(".problems li", "n3 does not answer")
+        self.browser.find(".problems li", "n3 is unreachable")
         self.browser.click("[aria-label='Replace: n3']")
         self.browser.find("#new-host").send_keys(Keys.CONTROL, "a", Keys.NULL, host)
         self.browser.find("#new-command pre", f"n3={host}")

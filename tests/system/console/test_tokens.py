@@ -46,7 +46,7 @@ class TokensTest(PageTest):
         self.browser.find(".problem", "letters")
         self.browser.find("#token-id").send_keys("\ue003\ue003-part")
         self.browser.click("button", "Create the token")
-        self.browser.find(".problem", "Choose what the token allows")
+        self.browser.find(".problem", "Choose at least one permission")
         self.browser.find("#token-read").send_keys("app")
         self.browser.find(".hint", "app also allows")
         self.browser.find("#token-read").send_keys("/\napp2/<i>")
