@@ -37,7 +37,7 @@ select_group() {
     browser)
         # Chromium needs a session bus, and the default one brings the services of systemd and D-Bus.
         is_installed dbus-user-session || install dbus-x11
-        install chromium chromium-driver python3-selenium ;;
+        install chromium chromium-driver python3-selenium libnss3-tools ;;
     go) install golang-go golang-etcd-server-dev ;;
     ailments)
         install e2fsprogs strace

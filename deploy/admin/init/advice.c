@@ -112,7 +112,9 @@ static void print_client(const struct advice *advice)
                    !roster->entries[i].is_limited;
     if (roster->has_mtls && !advice->before->has_mtls)
         printf("\nAll clients need a certificate, also curl and browsers. Yours is "
-               "%s/admin/client.pem.\n",
+               "%s/admin/client.pem.\n"
+               "Give it only to administrators. To use it for the console, see\n"
+               "deploy/docs/tls.md#browser-certificates in the manual.\n",
                advice->directory);
     print_rights(roster);
     print_tokens(roster);

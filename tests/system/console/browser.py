@@ -18,13 +18,18 @@ QUIET = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run", 
 class Browser:
     """Also a context manager. Elements are found by CSS selectors."""
 
-    def __init__(self, width=1280, height=800, is_dark=False, flags=()):
-        options = webdriver.ChromeOptions()
+    def __init__(self, width=1280, height=800, is_dark=False, flags=(), home=None):
+        """With `home`, it presents the client certificate that is installed in that directory, without asking."""
+        options, environment = webdriver.ChromeOptions(), None
+        if home:
+            environment = os.environ | {"HOME": str(home)}
+            options.add_experimental_option("prefs", {"profile.content_settings.exceptions.auto_select_certificate": {
+                "https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}})
         for argument in QUIET + list(flags) + (["--no-sandbox"] if os.geteuid() == 0 else []):
             options.add_argument(argument)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         options.binary_location = shutil.which("chromium")
-        self.driver = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver")))
+        self.driver = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"), env=environment))
         self.resize(width, height)
         self.command("Emulation.setEmulatedMedia",
                      features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
