@@ -164,7 +164,7 @@ void check_disk(struct doctor *doctor)
         finding_problem("clustering.md#replace-a-node", "cannot write: %s", strerror(-sync_ms));
     else if (sync_ms > (int)SYNC_MS_MAX)
         finding_problem(
-            "log-events.md#log-events",
+            "troubleshooting.md#slow-disk",
             "a durable write takes %d ms, and each PUT waits for one: use a faster disk", sync_ms);
     else
         finding_ok("%.1f of %.0f GiB are free, a durable write takes %d ms", free_gib, all_gib,
