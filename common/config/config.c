@@ -43,7 +43,7 @@ const struct config_key config_keys[] = {
     {"tls_client_ca", SCOPE_FRONTS, KIND_FILE, AT(tls_client_ca), NULL, 0, 0,
      "enable mTLS: clients need a certificate from one of these CAs"},
     {"etcd_trust_client_ca", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_client_ca), "false", 0, 0,
-     "every certificate of tls_client_ca has all rights on etcd_addr, until etcd's auth is "
+     "every certificate of tls_client_ca has all permissions on etcd_addr, until etcd's auth is "
      "enabled"},
     {"etcd_client_cert_auth", SCOPE_FRONTS, KIND_BOOL, AT(etcd_client_cert_auth), "true", 0, 0,
      "the common name of a client's certificate selects a user or token on etcd_addr"},
@@ -52,7 +52,7 @@ const struct config_key config_keys[] = {
     {"cluster_key_file", SCOPE_NODE, KIND_FILE, AT(cluster_key_file), NULL, 0, 0,
      "pre-shared key for peer encryption and authentication; see conure-launch new-key"},
     {"initial_token_file", SCOPE_NODE, KIND_FILE, AT(initial_token_file), NULL, 0, 0,
-     "token with all rights for a cluster that has none; see conure-launch new-token"},
+     "token with all permissions for a cluster that has none; see conure-launch new-token"},
     {"insecure", SCOPE_NODE, KIND_BOOL, AT(insecure), "false", 0, 0,
      "allow remote peers without a cluster key, remote clients while no token exists, and tokens "
      "without TLS; for trusted networks only"},
@@ -183,14 +183,18 @@ static void show_help(const struct config_program *program)
     show_flag("help", NULL, "show this help", NULL);
     show_flag("version", NULL, "show the version", NULL);
     printf("\nsettings of the node:\n");
-    show_flag("config", "FILE", "YAML file with the keys below, with '_' instead of '-'", NULL);
+    show_flag("config", "FILE", "YAML file with the settings, with '_' instead of '-'", NULL);
     for (const struct config_key *key = config_keys; key->name; key++) {
         char name[32];
         key_name(key->name, '-', name);
+        if (program->shown_settings && !strstr(program->shown_settings, name))
+            continue;
         if (key->kind == KIND_BOOL)
             strcat(name, "[=BOOL]");
         show_flag(name, kind_word(key->kind), key->help, key->fallback);
     }
+    if (program->shown_settings)
+        printf("The other settings are accepted too; conure-launch --help lists them.\n");
     printf("\nVariables such as CONURE_SEEDS override the file, and flags override both.\n");
 }
 

@@ -90,6 +90,8 @@ struct config_program {
     /* The program uses a node that exists. If neither --config nor --data-dir names it, and there is
      * no node in ./data, it is the one that config_installed_path describes. */
     bool finds_node;
+    /* The settings that --help lists, as in "--node-id --data-dir"; NULL: all. All are accepted. */
+    const char *shown_settings;
 };
 
 /* Where the Debian package and `meson install` put the configuration of a node. */

@@ -28,6 +28,7 @@ const struct config_program client_program = {
     .flags = flags,
     .has_late_flags = true,
     .finds_node = true,
+    .shown_settings = "--data-dir",
 };
 
 static int client_connect(const char *data_dir, int *ret_fd, struct error *error)

@@ -29,6 +29,24 @@ static struct config_program launch_program = {
     .has_late_flags = true,
 };
 
+static const struct config_program secret_program = {
+    .name = "conure-launch",
+    .purpose = "Creates a key for cluster_key_file, or a token for initial_token_file. Writes it "
+               "to the new FILE,\nwhich only this user can access, or to standard output.",
+    .operands = "new-key [FILE] | new-token [FILE]",
+    .has_late_flags = true,
+    .shown_settings = "",
+};
+
+static const struct config_program self_test_program = {
+    .name = "conure-launch",
+    .purpose =
+        "Shows whether the sandboxes of the daemons work on this machine. No node needs to run.",
+    .operands = "self-test",
+    .has_late_flags = true,
+    .shown_settings = "--data-dir",
+};
+
 /* Returns the exit code. words[0] is the name of the command, if its program has operands. */
 typedef int command_fn(const struct config *config, int words_count, char **words);
 
@@ -62,13 +80,13 @@ static const struct command {
     {"from-etcd", "[FILE]", from_etcd_run, NULL,
      "convert the settings of an etcd member to a configuration"},
     {"standby", "", standby_run, &standby_program,
-     "keep a member's copy during a move from etcd; see restore --standby"},
+     "keep a member's copy during a migration from etcd; see restore --standby"},
     {"to-etcd", "FILE", to_etcd_run, &to_etcd_program,
-     "save the data as a snapshot for etcd, to move back to it"},
-    {"new-key", "[FILE]", new_key_run, &launch_program, "create a key for cluster_key_file"},
-    {"new-token", "[FILE]", new_token_run, &launch_program,
+     "save the data as a snapshot for etcd, to migrate back to it"},
+    {"new-key", "[FILE]", new_key_run, &secret_program, "create a key for cluster_key_file"},
+    {"new-token", "[FILE]", new_token_run, &secret_program,
      "create a token for initial_token_file"},
-    {"self-test", "", self_test_run, &launch_program,
+    {"self-test", "", self_test_run, &self_test_program,
      "show whether the sandboxes of the daemons work on this machine"},
     {PLAN_RELOAD, NULL, reload_run, NULL},
     {PLAN_RESTART, NULL, reload_note_restart, NULL},

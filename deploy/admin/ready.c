@@ -27,6 +27,7 @@ const struct config_program ready_program = {
     .flags = flags,
     .has_late_flags = true,
     .finds_node = true,
+    .shown_settings = "--data-dir --tls-ca",
 };
 
 /* -EAGAIN or -ENOENT if the node may still become ready. */

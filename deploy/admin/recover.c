@@ -41,6 +41,7 @@ const struct config_program recover_program = {
     .flags = flags,
     .has_late_flags = true,
     .finds_node = true,
+    .shown_settings = "--data-dir",
 };
 
 struct findings {

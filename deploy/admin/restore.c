@@ -54,7 +54,7 @@ static const struct config_flag flags[] = {
      "for --follow: stops etcd permanently; with {host} or {name}, it runs for each member",
      &move.stop},
     {"start", "COMMAND", "for --follow: starts the ConureDB nodes, in the same way", &move.start},
-    {"dry-run", NULL, "for --follow: only list what would stop the move", &move.is_dry_run},
+    {"dry-run", NULL, "for --follow: only list what would stop the migration", &move.is_dry_run},
     {"yes", NULL, "for --follow: take over as soon as the lag is small", &move.is_confirmed},
     {"undo", NULL, "for --follow: let etcd accept writes again, unless ConureDB has served",
      &move.is_undo},
@@ -79,6 +79,7 @@ const struct config_program restore_program = {
     .operands = "FILE|DIR",
     .flags = flags,
     .has_late_flags = true,
+    .shown_settings = "--node-id --data-dir --raft-addr --seeds",
 };
 
 struct restored {

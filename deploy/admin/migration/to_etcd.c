@@ -43,6 +43,7 @@ const struct config_program to_etcd_program = {
     .flags = flags,
     .has_late_flags = true,
     .finds_node = true,
+    .shown_settings = "--data-dir",
 };
 
 /* ---- saving ---- */

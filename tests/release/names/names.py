@@ -113,7 +113,14 @@ def keys_of(build):
     return {name[2:].replace("-", "_") for name in set.intersection(*options) - {"--config", "--help", "--version"}}
 
 
+def settings_of(build, *command):
+    """The --help of a command omits most settings, so this tries them: an unknown flag before --help is an error."""
+    flags = (f"--{key.replace('_', '-')}" for key in keys_of(build))
+    return {flag for flag in flags if run(build, *command, f"{flag}=1", "--help")}
+
+
 def names_in_help(build):
+    yield from (f"option conure-doctor {name}" for name in settings_of(build, "conure-doctor"))
     for program in PROGRAMS:
         text = run(build, program, "--help")
         if program == "conure-repl":
@@ -122,6 +129,7 @@ def names_in_help(build):
         yield from (f"variable {name}" for name in re.findall(r"\bCONURE_[A-Z]+", text))
     for command in ("restore", "recover"):
         options = options_of(run(build, "conure-launch", command, "--help"))
+        options |= settings_of(build, "conure-launch", command)
         yield from (f"option conure-launch {command} {name}" for name in options)
     for name in re.findall(r"^  ([a-z][a-z-]+) ", run(build, "conure-launch", "--help"), re.M):
         yield f"command conure-launch {name}"

@@ -77,6 +77,10 @@ def check_help(root, build):
     for command, flag in ("restore", "--at"), ("ready", "--wait"), ("status", "--json"):
         if f"\nflags:\n  {flag} " not in help_of(build, "conure-launch", f"{command} --help"):
             yield f"conure-launch {command} --help does not begin with {flag}"
+    for command in re.findall(r"^  ([a-z][a-z-]+) ", help_of(build, "conure-launch"), re.M):
+        text = help_of(build, "conure-launch", f"{command} --help")
+        if command not in text.splitlines()[0] or "--election-timeout" in text:
+            yield f"conure-launch {command} --help is not about that command"
 
 
 def check_names(root):
