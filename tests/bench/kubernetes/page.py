@@ -60,12 +60,6 @@ def warm_table(rows: list[Row]) -> str:
         [row["workload"], *cells(row, "per_second"), lead(row), *cells(row, "p99_ms")] for row in rows])
 
 
-def cpu_table(rows: list[Row]) -> str:
-    return table(f"{title(rows[0])}:", ["workload", "ConureDB, µs", "etcd, µs", "ConureDB / etcd"], [
-        [row["workload"], *cells(row, "cpu_us"), cell(method.ratios(row, figure="cpu_us")).replace(" ", "<br>")]
-        for row in rows])
-
-
 def phase_figures(run: Run, setup: str) -> list[tuple[Row, str, str]]:
     phases = {row["workload"]: row for row in rows_of(run, setup)}
     return [(phases[phase], name, f"{phase}: {text}") for phase, name, text in PHASES[setup]]
@@ -128,12 +122,11 @@ def large_tables(run: Run) -> dict[str, str]:
 def losses(run: Run) -> Iterator[list[str]]:
     warm = [(row, name, f"{row['workload']} ({title(row)}): {text}") for row in rows_of(run, *WARM) for name, text in (
         ("per_second", "requests per second"), ("p99_ms", "p99, ms"), ("cpu_us", "CPU time per request, µs"))]
-    files = [(row, "size_mb", f"values of {row['workload']}: file, MB") for row in rows_of(run, "files")]
     alone = [(row, name, f"{workload}: {text}") for workload, row in large_rows(run, method.Machine(0, 1)).items()
              if workload.endswith(method.ALONE) for name, text in (("p50_ms", "median, ms"), ("p99_ms", "p99, ms"))]
     large = [(row, "per_second", f"{row['workload']}: requests per second") for machine in method.REAL
              for workload, row in large_rows(run, machine).items() if not workload.endswith(method.ALONE)]
-    for row, name, text in warm + large + alone + phase_figures(run, "cold") + phase_figures(run, "quiet") + files:
+    for row, name, text in warm + large + alone + phase_figures(run, "cold") + phase_figures(run, "quiet"):
         pairs = list(zip(*(row["stores"][store][name] for store in STORES)))
         if lost := sum(ours < theirs if name == "per_second" else ours > theirs for ours, theirs in pairs):
             yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
@@ -151,15 +144,12 @@ def verdict(run: Run, machine: method.Machine) -> str:
 
 def summary(run: Run) -> str:
     rows = rows_of(run, *WARM) + [row for machine in method.REAL for row in large_rows(run, machine).values()]
-    weakest, cold = min(rows, key=ratio), phase_figures(run, "cold")[0][0]
+    weakest = min(rows, key=ratio)
     cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
-    listed, slow = ([number(median(cold, store, name)) for store in STORES] for name in ("listed_s", "p99_ms"))
-    return (f"- Median throughput of the workloads: {cluster} times etcd {run['about']['etcd']} on three nodes with "
-            f"TLS, {small} times on one node with a small store.\n"
-            f"- Weakest result on these cores: {number(ratio(weakest))} times "
+    return (f"- Median throughput: {cluster} times etcd {run['about']['etcd']} on three nodes with "
+            f"TLS, {small} times on one node.\n"
+            f"- Weakest result: {number(ratio(weakest))} times "
             f"({weakest['workload']}; {title(weakest)}).\n"
-            f"- After a reboot, {cold['objects']:,} objects are listed within {listed[0]} s (etcd: {listed[1]} s); "
-            f"updates meanwhile have a p99 of {slow[0]} ms ({slow[1]} ms).\n"
             + "\n".join(verdict(run, machine) for machine in method.IMITATED))
 
 
@@ -173,13 +163,12 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
                f"{options['cold_rounds']}. `{DATA}` has every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
         **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
-        "cpu": "\n\n".join(cpu_table(rows_of(run, setup)) for setup in WARM),
         **{setup: phase_table(run, setup) for setup in PHASES},
         **large_tables(run),
         "files": files_table(rows_of(run, "files")),
-        "losses": table("In these figures without imitation, etcd was better in at least one round:",
+        "losses": table("Apart from file sizes and imitated machines, etcd won rounds of these figures:",
                         ["figure", "rounds that etcd won", "ConureDB, median", "etcd, median"], lost)
-        if lost else "Without imitation, etcd was not better in any round."}}
+        if lost else "Apart from file sizes and imitated machines, etcd won no round."}}
 
 
 def replace(text: str, name: str, part: str) -> str:

@@ -132,13 +132,11 @@ class Writer(unittest.TestCase):
         get["cpu_us"], idle["pss_mib"], writing["daily_gb"] = [15, 15, 60, 6, 15], [40] * 5, [8, 8, 8, 31, 32]
         self.made_up["rows"].append(file_row("100 bytes, 90% deleted", conure=40, short=3, etcd=4))
         lines = page.render(self.made_up, self.root)[page.PAGE].splitlines()
-        for line in ("| get | 15.0<br>(6.00–60.0) | 30.0<br>(30.0–30.0) | 0.50<br>(0.20–2.00) |",
-                     "| idle: memory, MiB | 40.0 (40.0–40.0) | 30.0 (30.0–30.0) |",
+        for line in ("| idle: memory, MiB | 40.0 (40.0–40.0) | 30.0 (30.0–30.0) |",
                      "| 100 bytes, 90% deleted | 3.00 | 4.00 | 40.0 (10.0×) | 3.00 (0.75×) |",
                      "| get (3 nodes, TLS, 50,000 objects): CPU time per request, µs | 1 of 5 | 15.0 | 30.0 |",
                      "| idle: memory, MiB | 5 of 5 | 40.0 | 30.0 |",
-                     "| ten writes a second: written to disk, GB per day | 2 of 5 | 8.00 | 30.0 |",
-                     "| values of 100 bytes, 90% deleted: file, MB | 1 of 1 | 40.0 | 4.00 |"):
+                     "| ten writes a second: written to disk, GB per day | 2 of 5 | 8.00 | 30.0 |"):
             self.assertIn(line, lines)
 
     def test_summary_names_the_losses_on_large_machines(self):

@@ -88,6 +88,11 @@ def matches_varying(expected, printed):
     return matches(without_figures(expected), without_figures(printed))
 
 
+def comparison_of(text):
+    """For the commands that follow these lines."""
+    return matches_varying if text[:1] == ["```console varying\n"] else matches
+
+
 def start_node(build, folder):
     with open(os.path.join(folder, ".curlrc"), "w", encoding="utf-8") as settings:
         settings.write("silent\nshow-error\n")  # as on a terminal: no progress meter
@@ -144,7 +149,7 @@ def check(build, document, rewrite, folder, site=None, sections=None):
     for prompt, command, lines in parts:
         if prompt is None:
             text += lines
-            compare = matches_varying if lines[:1] == ["```console varying\n"] else matches
+            compare = comparison_of(lines)
             if command == "set up":
                 site.reset()
                 failed += check(build, os.path.join(os.path.dirname(document), "production.md"), False, folder, site)

@@ -7,8 +7,8 @@ usage: links.py SOURCE_ROOT
 - Each relative link leads to a file, and its anchor to a heading.
 - So does each page of the manual that a program, an alert or a man page names, also in an earlier release.
 - deploy/OPERATING.md has a link under each heading that released programs and alerts cite.
-- The README links to each page of the manual, and a test runs its examples.
-- A search for each of TERMS finds a page to which the README links.
+- The manual's index links to each of its pages, and a test runs its examples.
+- A search for each of TERMS finds a page to which the index links.
 """
 
 import functools
@@ -17,8 +17,8 @@ import re
 import sys
 from pathlib import Path
 
-README_LINES_MAX = 160
-README = Path("README.md")
+README_LINES_MAX = 90
+README, INDEX = Path("README.md"), Path("deploy/docs/README.md")
 TERMS = ("quorum loss", "point-in-time recovery", "mTLS", "compare-and-swap", "memory sizing",
          "differences from etcd", "p99")
 # Printed by releases up to 0.3. Never remove one.
@@ -87,12 +87,17 @@ def check_links():
             yield from check_link(page, page.parent, link)
 
 
+def first_pages():
+    """In the order in which the index recommends them."""
+    return [README, *(INDEX.with_name(name) for name in re.findall(r"^\d\. .*\((.*)\)", read(INDEX), re.M))]
+
+
 def check_examples():
     run = [page for page in files(".md") if f"'{page}'" in read("tests/system/docs/meson.build")
            or any(f'"{page}"' in read(f"tests/release/containers/{name}_steps.py") for name in ("undo", "kubeadm"))]
     run += [page.with_name(name) for page in run for name in re.findall(r"<!-- test: follow (\S+) -->", read(page))]
     for page in files(".md"):
-        if "```console" in read(page) and page not in run:
+        if "```console" in read(page) and page not in run + first_pages():
             yield f"{page}: tests/system/docs/meson.build does not run its examples"
 
 
@@ -114,13 +119,13 @@ def check_programs():
 def check_readme():
     if (lines := read(README).count("\n")) > README_LINES_MAX:
         yield f"{README}: {lines} lines, but at most {README_LINES_MAX} are allowed"
-    linked = {Path(link.partition("#")[0]) for link in links(README) if ".md" in link}
+    linked = {INDEX.parent / link.partition("#")[0] for link in links(INDEX)}
     for page in Path().glob("deploy/docs/*.md"):
-        if page not in linked:
-            yield f"{README}: no link to {page}"
+        if page not in linked | {INDEX}:
+            yield f"{INDEX}: no link to {page}"
     for term in TERMS:
         if not any(term in read(page) for page in linked if page.exists()):
-            yield f"{README}: no linked page contains '{term}'"
+            yield f"{INDEX}: no linked page contains '{term}'"
 
 
 def main():

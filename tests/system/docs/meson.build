@@ -35,6 +35,8 @@ foreach name, document : {
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 300, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
+test('docs_first_hour', find_program('first_hour.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: [meson.project_build_root()])
 incidents_args = [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/incidents.md']
 test('docs_incidents', find_program('incidents.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: ['--no-console', incidents_args])
@@ -61,8 +63,6 @@ test('docs_installed', find_program('installed.sh'), suite: 'integration', timeo
   args: [meson.project_build_root()])
 
 # The programs in deploy/docs/examples, and the linter for openapi.json. The nightly ones need npm.
-test('docs_application', find_program('application.py'), suite: 'integration', timeout: 600, depends: binaries,
-  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/application.md'])
 test('docs_clients_python', find_program('clients.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: [meson.project_build_root(), 'python'], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 foreach name : ['typescript', 'openapi']
