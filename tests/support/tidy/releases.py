@@ -15,6 +15,7 @@ import sys
 
 HEADING = re.compile(r"^## (\S+) \((?:in preparation|\d{4}-\d\d-\d\d, ([0-9a-f]{7,40}))\), messages (\d+)$")
 NUMBERS = {
+    "README.md": re.compile(r"This is version ([\d.]+)"),
     "meson.build": re.compile(r"^  version: '([^']+)'", re.M),
     "deploy/helm/Chart.yaml": re.compile(r"^version: (\S+)\nappVersion: \1$|\Z", re.M),
     "proto/hello.h": re.compile(r"^#define MESSAGES_VERSION (\d+)u$", re.M),
@@ -50,7 +51,7 @@ def problems(root):
     (version, commit, messages), *older = releases(root)
     if commit and programs_differ(root, commit):
         yield f"deploy/CHANGELOG.md: the programs have changed since {version}, so begin the next section"
-    expected = {"meson.build": version, "deploy/helm/Chart.yaml": version, "proto/hello.h": str(messages)}
+    expected = dict.fromkeys(NUMBERS, version) | {"proto/hello.h": str(messages)}
     for path, pattern in NUMBERS.items():
         found = pattern.search(read(root, path)).group(1)
         if found != expected[path]:
