@@ -19,7 +19,7 @@ static const struct meaning {
     {"--since", "log", "with --prefix or --glob: list the changes since " OPTIONS_MOMENT},
     {"--limit", "du", "show the N largest folders (default 20)"},
     {"--limit", "log", "list only the newest N changes"},
-    {"--delimiter", "du", "the names of folders end with TEXT (default /)"},
+    {"--delimiter", "du", "the names of folders end with TEXT (default: a slash or a colon)"},
     {"--authors", "log", "show who made each change (the default on a terminal)"},
     {"--ttl", "put", "delete the key after this time, unless it is written again (default: never)"},
     {"--ttl", "lock elect", "release the lock this long after its owner has died (default 10s)"},

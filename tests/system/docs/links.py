@@ -40,11 +40,12 @@ RELEASED_ANCHORS = {
     "quota.md": ("set-a-quota", "when-the-quota-is-reached"),
     "rotation.md": ("client-certificates",),
     "security.md": ("authentication", "initial-token", "peer-encryption", "tls"),
+    "tls.md": ("browser-certificates",),
     "troubleshooting.md": ("a-new-node-is-not-ready", "clock-skew", "daemon-down", "disk-full",
                            "errors-or-high-latency", "history-dropped", "out-of-memory", "port-in-use",
-                           "unreachable-member"),
+                           "slow-disk", "unreachable-member"),
     **dict.fromkeys(("configuration.md", "containers.md", "etcd.md", "helm.md", "limits.md", "move.md",
-                     "point-in-time.md", "quorum-loss.md", "tls.md"), ("",))}
+                     "point-in-time.md", "quorum-loss.md"), ("",))}
 
 
 def files(*suffixes):
