@@ -116,6 +116,8 @@
 /* import: keys and bytes that one request writes together. Larger values are sent alone. */
 #define REPL_IMPORT_KEYS 500u
 #define REPL_IMPORT_BYTES (1u << 20)
+/* import --if-absent asks whether all keys of a group exist. For fewer, that saves too few requests. */
+#define REPL_IMPORT_SKIPPED_KEYS_MIN 16u
 
 /* revert --prefix, push, copy, move: keys and bytes of one transaction, the most that a server accepts.
  * Further keys are written by further transactions, and larger values alone. */

@@ -39,7 +39,7 @@ struct import {
 /* ---- transactions ---- */
 
 /* What a group of keys is compared with. */
-enum condition { NOTHING, IS_ABSENT, IS_EQUAL };
+enum condition { NOTHING, IS_ABSENT, IS_PRESENT, IS_EQUAL };
 
 static const char *key_of(const struct import *import, const struct item *item)
 {
@@ -64,7 +64,9 @@ static void append_transaction(const struct import *import, const struct item *i
     for (unsigned i = 0; i < count && condition != NOTHING; i++) {
         buffer_printf(into, i ? ",{" : "{");
         append_item(import, &items[i], condition == IS_EQUAL, into);
-        buffer_printf(into, condition == IS_ABSENT ? ",\"exists\":false}" : "}");
+        if (condition != IS_EQUAL)
+            buffer_printf(into, ",\"exists\":%s", condition == IS_PRESENT ? "true" : "false");
+        buffer_printf(into, "}");
     }
     buffer_printf(into, "],\"then\":[");
     for (unsigned i = 0; i < count && writes; i++) {
@@ -118,13 +120,16 @@ static int send_transaction(const struct import *import, const struct item *item
 
 static int write_absent(struct import *import, const struct item *items, unsigned count)
 {
-    bool holds;
-    int exit_code = send_transaction(import, items, count, IS_ABSENT, true, &holds);
+    bool are_written = false, are_present = count == 1;
+    int exit_code = send_transaction(import, items, count, IS_ABSENT, true, &are_written);
+    if (!exit_code && !are_written && count >= REPL_IMPORT_SKIPPED_KEYS_MIN)
+        exit_code = send_transaction(import, items, count, IS_PRESENT, false, &are_present);
     if (exit_code)
         return exit_code;
-    *(holds ? &import->written : &import->unchanged) += holds || count == 1 ? count : 0;
-    if (holds || count == 1)
+    if (are_written || are_present) {
+        *(are_written ? &import->written : &import->unchanged) += count;
         return EXIT_CODE_OK;
+    }
     exit_code = write_absent(import, items, count / 2);
     return exit_code ? exit_code : write_absent(import, items + count / 2, count - count / 2);
 }
@@ -327,7 +332,8 @@ static int finish(const struct import *import)
         return FAIL(import->invocation, EXIT_CODE_FAILURE, "%s: %s", import->name, error.text);
     if (import->json.is_selection)
         (void)FAIL(import->invocation, EXIT_CODE_OK,
-                   "%s does not end like an export, so its lines were taken as a selection",
+                   "%s does not end like an export, so its lines were taken as a selection; "
+                   "all of them were read, but check that the file is not truncated",
                    import->name);
     return EXIT_CODE_OK;
 }

@@ -143,4 +143,27 @@ START_TEST(test_import_of_what_people_have)
 }
 END_TEST
 
-UNIT_MAIN("import", test_import_of_what_people_have)
+/* As after a salvage. A request for each key would take 4,000 log entries. */
+START_TEST(test_import_of_a_few_absent_keys_skips_the_others_in_groups)
+{
+    struct node node;
+    char output[4096], repl[300];
+    node_new(&node, NULL);
+    node_start(&node);
+    snprintf(repl, sizeof(repl), "%s --server %s --timeout 2m", binary("conure-repl"), node.url);
+    int code = run_command(output, sizeof(output),
+                           "seq -f '%%g,now' 2000 | sed '1d;777d;2000d' | %s import --csv && "
+                           "seq -f '%%g,backup' 2000 | %s import --csv --if-absent && "
+                           "%s scan --search backup --keys",
+                           repl, repl, repl);
+    ck_assert_msg(!code, "%s", output);
+    ck_assert_str_eq(output, "written          1997\nwritten          3\nunchanged        1997\n"
+                             "1\n2000\n777\n");
+    ck_assert_int_eq(run_command(output, sizeof(output), "%s log 2000", repl), 0);
+    ck_assert_uint_lt(strtoul(output, NULL, 10), 1000);
+    node_free(&node);
+}
+END_TEST
+
+UNIT_MAIN("import", test_import_of_what_people_have,
+          test_import_of_a_few_absent_keys_skips_the_others_in_groups)
