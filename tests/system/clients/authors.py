@@ -446,6 +446,7 @@ class Upgrade(Case):
         self.work(nodes)
         self.switch(cluster, nodes[0], None)
 
+        nodes[0].shell("wait", "3")
         nodes[0].shell("finish-upgrade")
         self.work(nodes)
         cluster.restart(cluster.leader())

@@ -189,6 +189,7 @@ class Upgrade(unittest.TestCase):
             for node in cluster.nodes:
                 write_and_retry()
                 upgrade(node)
+            cluster.nodes[0].shell("wait", "3")
             cluster.nodes[0].shell("finish-upgrade")
             write_and_retry()
             self.assertEqual(send(cluster.nodes[0].http, "POST /leases?ttl=1h", [*results][-1], bob)[0], 422)
