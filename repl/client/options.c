@@ -145,6 +145,8 @@ static int set_limit(struct options *options, const char *value, struct error *e
 
 static int set_if_revision(struct options *options, const char *value, struct error *error)
 {
+    if (!strcmp(value, "0"))
+        return error_set(error, -EINVAL, "to write only a new key, use put --if-absent");
     return set_positive(value, &options->if_revision, error);
 }
 
@@ -320,7 +322,10 @@ static int option_fail_unknown(const struct word *word, struct error *error)
     const char *names[OPTIONS_COUNT + 1] = {NULL};
     for (size_t i = 0; i < OPTIONS_COUNT; i++)
         names[i] = table[i].name;
-    const char *near = config_suggest(word->bytes, names);
+    char name[64];
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(word->bytes, "="), word->bytes);
+    const char *near =
+        word_is_listed(name, "--rev --revision") ? "--at" : config_suggest(name, names);
     return error_set(error, -EINVAL, "unknown option %.60s: %s%s", word->bytes,
                      near ? "did you mean " : "to use it as a key or value, put -- before it",
                      near ? near : "");

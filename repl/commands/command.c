@@ -123,6 +123,9 @@ static const char *const *command_names(void)
     return names;
 }
 
+#define REVERTS "\"revert\" restores keys from the history"
+#define CHECKS_HEALTH "use \"status\" for one node, and \"members\" or \"wait\" for the cluster"
+
 /* Commands of Redis, etcdctl and Consul. Those with an equivalent here are aliases; for the others,
  * an error with `advice` says what to type. */
 static const struct alias {
@@ -140,6 +143,14 @@ static const struct alias {
     {"kv", NULL, "type the command without kv, for example \"get KEY\""},
     {"member", NULL, "use \"members\", \"join ID ADDR\" or \"remove ID\""},
     {"undo", NULL, "\"log --prefix\" shows recent changes, and \"revert\" undoes them"},
+    {"undelete", NULL, "\"revert PATTERN --deleted --at MOMENT\" restores deleted keys"},
+    {"restore", NULL, REVERTS ", and \"conure-launch restore\" a cluster from a backup"},
+    {"recover", NULL, REVERTS ", and \"conure-launch recover\" a cluster that lost its quorum"},
+    {"rollback", NULL, REVERTS},
+    {"snapshot", NULL, "\"backup FILE\" saves one, and \"conure-launch restore\" restores it"},
+    {"doctor", NULL, "run \"conure-launch doctor\" on the machine of a node"},
+    {"endpoint", NULL, CHECKS_HEALTH},
+    {"health", NULL, CHECKS_HEALTH},
     {"txn", NULL, "use the HTTP API: POST /txn"},
 };
 

@@ -26,6 +26,14 @@ struct waiter {
     struct error problem, warning;
 };
 
+/* A node that says why it cannot serve tells more than a server that is down, or the lack of time. */
+static void choose_failure(const struct client *client, struct error *problem)
+{
+    for (unsigned i = 0; i < client->failures_count; i++)
+        if (!i || strstr(client->failures[i].text, "(HTTP 503)"))
+            *problem = client->failures[i];
+}
+
 /* This and the checks return 0, or set `problem`. They return -EAGAIN if waiting can solve it. */
 static int ask(struct waiter *waiter, struct client_request request, cJSON **ret_json)
 {
@@ -38,6 +46,8 @@ static int ask(struct waiter *waiter, struct client_request request, cJSON **ret
         request.token = waiter->options->token;
     }
     enum client_result result = client_call(waiter->client, &request, &waiter->problem);
+    if (result == CLIENT_UNAVAILABLE)
+        choose_failure(waiter->client, &waiter->problem);
     if (result != CLIENT_ANSWERED)
         return result == CLIENT_FAILED ? -EINVAL : -EAGAIN;
     if (answer->status != 200) {

@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct log {
     const struct invocation *invocation;
@@ -132,7 +133,11 @@ static int log_request(struct log *log)
     if (!exit_code && (log->is_malformed || !log->is_complete))
         return request_fail_malformed(invocation);
     if (!exit_code && !log->count)
-        return FAIL(invocation, EXIT_NOT_FOUND, "no such key, and there was none in the history");
+        return FAIL(invocation, EXIT_NOT_FOUND, "no such key, and there was none in the history%s",
+                    pattern_is_likely(&request.operand)
+                        ? "; for many keys, \"log PATTERN --glob\" lists the changes, and \"revert "
+                          "PATTERN --deleted --at MOMENT\" undoes deletions"
+                        : "");
     return exit_code;
 }
 
@@ -240,8 +245,12 @@ static int log_request_changes(struct log *log)
     buffer_free(&prefix);
     if (!exit_code && !log->count)
         return FAIL(invocation, EXIT_NOT_FOUND,
-                    "the history has no such change after revision %" PRIu64 "%s", changes.after,
-                    log->pattern.is_glob ? "" : "; for a pattern with *, use --glob");
+                    "the history has no such change after revision %" PRIu64 "%s%s%s",
+                    changes.after, log->pattern.is_glob ? "" : "; for a pattern with *, use --glob",
+                    log->pattern.is_prefix || strchr(log->pattern.text.bytes, '*')
+                        ? ""
+                        : "; a pattern for many keys ends with / or *",
+                    pattern_advise_on_author(invocation->options->author));
     return exit_code;
 }
 
@@ -265,7 +274,9 @@ int command_log(const struct invocation *invocation)
         options->limit != log.versions_max)
         (void)FAIL(invocation, EXIT_CODE_OK, "there are older changes than these %" PRIu64 ": %s",
                    log.versions_max,
-                   limit < REPL_LOG_VERSIONS_MAX ? "use --since or --limit" : "name fewer keys");
+                   limit < REPL_LOG_VERSIONS_MAX ? "use --since or --limit"
+                                                 : "name fewer keys, or filter with --deleted or "
+                                                   "--author; --limit N shows only the newest N");
     log_close(&log);
     return exit_code;
 }

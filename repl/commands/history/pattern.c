@@ -1,5 +1,7 @@
 #include "repl/commands/history/pattern.h"
 
+#include <string.h>
+
 enum { WILDCARD = -1, END = -2 };
 
 struct pattern pattern_of(const struct options *options, struct word operand)
@@ -8,6 +10,19 @@ struct pattern pattern_of(const struct options *options, struct word operand)
     return (struct pattern){.text = operand,
                             .is_glob = options_have_patterns(options),
                             .is_prefix = options->prefix || is_folder};
+}
+
+bool pattern_is_likely(const struct word *key)
+{
+    int last = key->length ? (unsigned char)key->bytes[key->length - 1] : END;
+    return last == '/' || last == ':' || memchr(key->bytes, '*', key->length);
+}
+
+const char *pattern_advise_on_author(const char *author)
+{
+    if (!author || strchr(author, ':') || word_is_listed(author, "admin anonymous expiry"))
+        return "";
+    return "; an author is written as token:ID, user:NAME or cert:NAME";
 }
 
 /* Returns the byte at *at, WILDCARD or END, and advances past it. */

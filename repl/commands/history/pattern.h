@@ -12,6 +12,11 @@ struct pattern {
 
 struct pattern pattern_of(const struct options *options, struct word operand);
 
+/* True if an operand that is taken as one key seems to mean many. */
+bool pattern_is_likely(const struct word *key);
+/* What to append to an error if no client can have this name, which may be NULL; otherwise "". */
+const char *pattern_advise_on_author(const char *author);
+
 bool pattern_matches(const struct pattern *pattern, struct bytes key);
 /* The text with which all matching keys begin. It is stored in `into`. */
 struct word pattern_prefix(const struct pattern *pattern, struct buffer *into);

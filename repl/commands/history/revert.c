@@ -209,12 +209,6 @@ static int check_literal_operands(const struct invocation *invocation)
     return EXIT_CODE_OK;
 }
 
-static bool looks_like_many(const struct word *key)
-{
-    return memchr(key->bytes, '*', key->length) ||
-           (key->length && memchr("/:", key->bytes[key->length - 1], 2));
-}
-
 int command_revert(const struct invocation *invocation)
 {
     struct versions versions = {0};
@@ -228,7 +222,7 @@ int command_revert(const struct invocation *invocation)
                     "use either REVISION or --at; nothing was changed");
     int exit_code = versions_fetch(invocation, &versions);
     if (!exit_code && !versions.older.revision[0] && !versions.newer.revision[0] &&
-        looks_like_many(&invocation->words[1])) {
+        pattern_is_likely(&invocation->words[1])) {
         exit_code = FAIL(invocation, EXIT_NOT_FOUND,
                          "no such key, then or now: for many keys, add --deleted, --author, "
                          "--glob or --prefix");

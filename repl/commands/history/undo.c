@@ -143,8 +143,12 @@ static int check_patterns(const struct undo_plan *plan)
                      options->author ? " by " : "", options->author ? options->author : "");
         if (!has_key)
             (void)FAIL(plan->invocation, exit_code,
-                       "%s\"log --prefix\" shows the keys, revisions and authors",
-                       pattern->is_prefix ? "" : "a pattern for many keys ends with / or *; ");
+                       "%s\"log --prefix\" shows the keys, revisions and authors%s%s",
+                       pattern->is_prefix ? "" : "a pattern for many keys ends with / or *; ",
+                       pattern_advise_on_author(options->author),
+                       options->deleted ? "; --at must name a moment before the first deletion, "
+                                          "not the revision of the deletion itself"
+                                        : "");
     }
     return exit_code;
 }

@@ -1,12 +1,29 @@
 #include "repl/commands/functions.h"
 
 #include "common/text.h"
+#include "repl/client/record.h"
 #include "repl/client/request.h"
 #include "repl/commands/keys/delete_prefix.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+static int fail_condition(const struct invocation *invocation)
+{
+    const struct options *options = invocation->options;
+    const struct buffer *body = &invocation->session->client.answer.body;
+    struct record problem;
+    struct error reason;
+    client_describe_failure(&invocation->session->client.answer, &reason);
+    if (options->if_revision && record_parse((char *)body->bytes, body->length, &problem) &&
+        problem.revision)
+        return FAIL(invocation, EXIT_PRECONDITION,
+                    "%s: the key has revision %" PRIu64 ", not %" PRIu64, reason.text,
+                    problem.revision, options->if_revision);
+    return FAIL(invocation, EXIT_PRECONDITION, "%s: the key %s", reason.text,
+                options->if_absent ? "already exists" : "does not exist");
+}
 
 /* As request_run, for the first operand, which is a key. */
 static int request_for_key(const struct invocation *invocation, struct client_request *request)
@@ -24,9 +41,13 @@ static int request_for_key(const struct invocation *invocation, struct client_re
     }
     buffer_append(&query, "", 1);
     request->query = (const char *)query.bytes;
-    int exit_code = request_run(invocation, request);
+    struct error error = {""};
+    enum client_result result = request_send(invocation, request, &error);
     buffer_free(&query);
-    return exit_code;
+    if (result == CLIENT_ANSWERED && invocation->session->client.answer.status == 412 &&
+        request->condition && request->condition[0])
+        return fail_condition(invocation);
+    return request_check(invocation, request, result, &error);
 }
 
 #define CONDITION_BYTES 48u

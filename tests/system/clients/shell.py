@@ -37,10 +37,12 @@ class Shell(unittest.TestCase):
         self.environment = os.environ | {"HOME": str(self.node.folder), "XDG_STATE_HOME": str(self.node.folder),
                                          "TERM": "vt100", "LC_ALL": "C.UTF-8"}
 
-    def shell(self, line, code=0, stdin=""):
+    def shell(self, line, code=0, stdin="", error=None):
         done = subprocess.run(self.command + line.split(), input=stdin, capture_output=True, text=True,
                               env=self.environment)
         self.assertEqual(done.returncode, code, done)
+        if error:
+            self.assertRegex(done.stderr, error)
         return done.stdout
 
     @contextlib.contextmanager
@@ -96,6 +98,36 @@ class Shell(unittest.TestCase):
         self.shell("put a 4 --if-exists")
         self.shell(f"delete a --if-revision {json.loads(self.shell('get a --json'))['revision']}")
         self.assertIsNone(self.node.get("a"))
+
+    def test_a_failed_condition_says_why(self):
+        old, new = self.node.put("a", "1"), self.node.put("a", "2")
+        self.shell("put a 3 --if-absent", 4, error="the key already exists")
+        for line in "put a 3", "delete a":
+            self.shell(f"{line} --if-revision {old}", 4, error=f"the key has revision {new}, not {old}$")
+        for line in "put b 3 --if-exists", f"put b 3 --if-revision {old}", f"delete b --if-revision {old}":
+            self.shell(line, 4, error="the key does not exist")
+
+    def test_hints_for_words_of_other_tools(self):
+        for line, hint in (("restore", "revert.*conure-launch restore"), ("recover", "revert.*conure-launch recover"),
+                           ("undo", "revert"), ("undelete a", "revert.*--deleted"), ("rollback", "revert"),
+                           ("snapshot save a", "backup FILE"), ("doctor", "conure-launch doctor"),
+                           ("endpoint health", "status.*wait"), ("health", "status.*wait"),
+                           ("get a --rev=12", "mean --at"), ("get a --revision 12", "mean --at"),
+                           ("scan --limt=1000", "mean --limit"), ("put a 1 --if-revision 0", "--if-absent")):
+            self.assertEqual(self.shell(line, 2, error=hint), "")
+
+    def test_hints_after_a_deletion(self):
+        before = self.node.put("a/b", "1")
+        deletion = json.loads(self.shell("delete a/ --prefix --json"))["revision"]
+        for line, hint in (("revert a/", "--deleted --at"), ("log a/", "--glob"), ("revert b", "the history$"),
+                           ("log a --deleted", "ends with /"), (f"revert a --deleted --at {before}", "ends with /"),
+                           ("log a/ --deleted --author alice", r"\d; an author .* token:ID"),
+                           (f"revert a/ --author alice --at {before}", "token:ID.*NAME$"),
+                           ("log a/ --author token:alice", r"\d$"), ("log a* --author admin", r"\d$"),
+                           (f"revert a/ --deleted --at {deletion}", "before the first deletion")):
+            self.assertEqual(self.shell(line, 3, error=hint), "")
+        self.shell(f"revert a/ --deleted --at {before}")
+        self.assertEqual(self.node.get("a/b"), "1")
 
     def test_conditions_with_expiry(self):
         lease = self.node.grant()

@@ -210,7 +210,7 @@ class Revert(Case):
         for option in "--since=1", "--limit=10001":
             done = self.shell("log", self.prefix, "--prefix", option)
             self.assertEqual([int(line[-5:]) for line in done.stdout.splitlines()], list(range(10_000, 0, -1)))
-            self.assertIn("older changes than these 10000: name fewer keys", done.stderr)
+            self.assertIn("older changes than these 10000: name fewer keys, or filter with --deleted", done.stderr)
 
 
 class Restored(Case):

@@ -6,6 +6,7 @@ usage: waiting.py BUILD
 import http.server
 import itertools
 import json
+import socket
 import subprocess
 import sys
 import tempfile
@@ -158,6 +159,13 @@ class BriefStates(Case):
         self.times_out("b has not caught up", "--server", self.serve(lag_entries=1).url)
         self.times_out("b has not reported", "--server", self.serve(time_ms=1).url)
         self.times_out("a: sick", "--server", self.serve({"/readyz": itertools.repeat(503)}).url)
+
+    def test_absent_server_does_not_hide_the_reason_of_another(self):
+        server, unused = self.serve({"/status": itertools.repeat(503)}), self.enterContext(socket.socket())
+        unused.bind(("127.0.0.1", 0))
+        absent = f"http://127.0.0.1:{unused.getsockname()[1]}"
+        for servers in f"{server.url},{absent}", f"{absent},{server.url}":
+            self.times_out("(HTTP 503)", "--server", servers)
 
     def test_token_is_refused_at_first_and_not_sent_to_members(self):
         server = self.serve({"/status": iter((503, 401))})
