@@ -31,7 +31,7 @@ struct nodes {
     struct samples *samples;
     struct informed informed[RAFT_MEMBERS_MAX]; /* in the order of the membership */
     struct steady steady[RAFT_MEMBERS_MAX];
-    uint64_t started_ms;
+    uint64_t started_ms; /* of the grace period for each httpd, which begins with the cluster */
     struct buffer message, status;
     uint32_t key_budget;
     bool lacks_etcdd;
@@ -176,8 +176,10 @@ void nodes_on_own(struct nodes *nodes, struct node_sample *sample)
     const struct raftd *raftd = nodes->raftd;
     const struct membership *members = consensus_membership(raftd->consensus);
     uint64_t self = consensus_raft(raftd->consensus)->self;
-    if (!self)
-        return; /* this node belongs to no cluster */
+    if (!self) { /* this node belongs to no cluster */
+        nodes->started_ms = loop_now_ms(raftd->loop);
+        return;
+    }
     nodes_check_etcdd(nodes);
     complete(nodes, sample);
     note_httpd(nodes, self, sample);

@@ -1,6 +1,8 @@
 /* What raftd finds out about itself and the other members (raftd/health/), and when it hands over. */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "raftd/consensus/private.h"
+
 static const struct health *const found = &raftd.health;
 
 /* Both other members report this for so long. */
@@ -203,6 +205,26 @@ START_TEST(test_leader_without_httpd_hands_over_to_a_member_with_one)
 }
 END_TEST
 
+/* A node has no member number while it waits for its seeds. After that, the next sample of another
+ * member may arrive before its own. */
+START_TEST(test_httpd_counts_as_steady_after_a_late_bootstrap)
+{
+    world_start(3);
+    config.follower_mode = FOLLOWER_REDIRECT;
+    report(PROTO_STATUS_OK, 0, 4 * NODE_SAMPLE_MS);
+    uint64_t self = core()->self;
+    raftd.consensus->raft.self = 0;
+    nodes_on_own(raftd.nodes, &(struct node_sample){.time_ms = 60000});
+    raftd.consensus->raft.self = self;
+    receive_steady_sample(3);
+    report(PROTO_STATUS_OK, 0, NODE_SAMPLE_MS);
+    ck_assert_uint_eq(raftd.handover.next_ms, 0);
+    world_advance(2 * NODE_SAMPLE_MS);
+    ck_assert(!nodes_has_steady_httpd(raftd.nodes, self));
+    world_stop();
+}
+END_TEST
+
 /* A removal moves each later member to the position of another one. */
 START_TEST(test_steady_httpd_is_remembered_when_members_change)
 {
@@ -227,4 +249,5 @@ UNIT_MAIN("health", test_leader_whose_storaged_crashes_in_a_loop_hands_over,
           test_only_the_verdict_of_this_release_is_believed,
           test_slow_leader_hands_over_to_a_faster_quorum_and_later_each_time,
           test_leader_without_httpd_hands_over_to_a_member_with_one,
+          test_httpd_counts_as_steady_after_a_late_bootstrap,
           test_steady_httpd_is_remembered_when_members_change)
