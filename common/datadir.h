@@ -28,6 +28,7 @@
 #define DATADIR_RUN_PATH "run"
 #define DATADIR_ASIDE_PATH "run/data_aside"   /* deploy/admin/node/elsewhere.h */
 #define DATADIR_UNDONE_PATH "run/move_undone" /* the same */
+#define DATADIR_REFUSED_PATH "run/damaged"    /* damage has ended the last start of raftd */
 #define DATADIR_RESTORING_PATH "restoring"    /* see deploy/admin/node/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"
 #define DATADIR_RAFTD_URL "ipc://run/raftd.sock"

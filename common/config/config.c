@@ -155,12 +155,13 @@ struct flag_reader {
     unsigned sets_count;
 };
 
-static void show_flag(const char *name, const char *value, const char *help, const char *fallback)
+static void show_flag(int width, const char *name, const char *value, const char *help,
+                      const char *fallback)
 {
     char left[64];
     snprintf(left, sizeof(left), "--%s%s%s", name, value ? " " : "", value ? value : "");
-    printf("  %-34s %s%s%s%s\n", left, help, fallback ? " (default " : "", fallback ? fallback : "",
-           fallback ? ")" : "");
+    printf("  %-*s %s%s%s%s\n", width, left, help, fallback ? " (default " : "",
+           fallback ? fallback : "", fallback ? ")" : "");
 }
 
 static const char *kind_word(enum config_kind kind)
@@ -176,14 +177,16 @@ static const char *kind_word(enum config_kind kind)
 
 static void show_help(const struct config_program *program)
 {
+    int width = program->shown_settings && !program->flags ? 16 : 34; /* of the first column */
     printf("usage: %s [flags]%s%s\n%s\n\nflags:\n", program->name, program->operands ? " " : "",
            program->operands ? program->operands : "", program->purpose);
     for (const struct config_flag *flag = program->flags; flag && flag->name; flag++)
-        show_flag(flag->name, flag->value, flag->help, NULL);
-    show_flag("help", NULL, "show this help", NULL);
-    show_flag("version", NULL, "show the version", NULL);
+        show_flag(width, flag->name, flag->value, flag->help, NULL);
+    show_flag(width, "help", NULL, "show this help", NULL);
+    show_flag(width, "version", NULL, "show the version", NULL);
     printf("\nsettings of the node:\n");
-    show_flag("config", "FILE", "YAML file with the settings, with '_' instead of '-'", NULL);
+    show_flag(width, "config", "FILE", "YAML file with the settings, with '_' instead of '-'",
+              NULL);
     for (const struct config_key *key = config_keys; key->name; key++) {
         char name[32];
         key_name(key->name, '-', name);
@@ -191,7 +194,7 @@ static void show_help(const struct config_program *program)
             continue;
         if (key->kind == KIND_BOOL)
             strcat(name, "[=BOOL]");
-        show_flag(name, kind_word(key->kind), key->help, key->fallback);
+        show_flag(width, name, kind_word(key->kind), key->help, key->fallback);
     }
     if (program->shown_settings)
         printf("The other settings are accepted too; conure-launch --help lists them.\n");

@@ -74,7 +74,7 @@ static const struct command {
     {"doctor", "", doctor_run, &doctor_program,
      "check the machine, node and cluster, and name each problem's remedy"},
     {"restore", "FILE|DIR", restore_run, &restore_program,
-     "create a new cluster from a backup, or from a running etcd (--follow)"},
+     "create a new cluster from a backup, etcd (--follow) or damaged data (--salvage)"},
     {"recover", "", recover_run, &recover_program,
      "create a new cluster from this node's data, if most nodes are lost"},
     {"from-etcd", "[FILE]", from_etcd_run, NULL,

@@ -277,10 +277,12 @@ static void print_restored(const struct restored *restored, unsigned long long r
     const char *ago = is_time && !strchr(moment, ':') ? " ago" : "";
     printf(
         "Restored %llu keys as of revision %llu%s%s%s%s%s. The new cluster continues at revision "
-        "%llu.\n"
-        "Start this node, then add the others with empty data directories.\n",
+        "%llu.\n",
         restored->keys, restored->index, restored->time[0] ? ", " : "", restored->time,
         is_time ? ", the last entry at or before " : "", is_time ? moment : "", ago, revision);
+    puts(is_salvage
+             ? "Start this node. If there were other members, add them with empty data directories."
+             : "Start this node, then add the others with empty data directories.");
 }
 
 static int restore(const struct config *config, const char *path)

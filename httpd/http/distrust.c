@@ -6,6 +6,7 @@
 
 #include <gnutls/gnutls.h>
 
+#define MISSING "the client has sent no certificate"
 #define FLAW "the client certificate or one of its CAs "
 
 /* The first one that matches is reported. */
@@ -13,7 +14,7 @@ static const struct {
     unsigned status;
     const char *name, *reason;
 } causes[DISTRUSTS_COUNT] = {
-    [DISTRUST_MISSING] = {0, "missing", "the client has sent no certificate"},
+    [DISTRUST_MISSING] = {0, "missing", MISSING},
     [DISTRUST_UNKNOWN_CA] = {GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNATURE_FAILURE,
                              "unknown_ca", "no CA in tls_client_ca has signed the certificate"},
     [DISTRUST_EXPIRED] = {GNUTLS_CERT_EXPIRED, "expired", FLAW "has expired"},
@@ -39,7 +40,9 @@ const char *distrust_reason(enum distrust cause)
 
 int distrust_describe(enum distrust cause, struct problem *problem)
 {
-    problem_set(problem, HTTP_FORBIDDEN, sentence_certificate_refused, distrust_reason(cause));
+    problem_set(problem, HTTP_FORBIDDEN, sentence_certificate_refused,
+                cause == DISTRUST_MISSING ? MISSING "; see deploy/docs/tls.md#mtls"
+                                          : distrust_reason(cause));
     problem->code =
         cause > DISTRUST_UNKNOWN_CA ? reason_certificate_flawed : reason_certificate_refused;
     return HTTP_FORBIDDEN;

@@ -22,6 +22,7 @@ static int add_remedy(int code, struct error *error)
 {
     if (code != -EBADMSG)
         return code;
+    (void)mknod(DATADIR_REFUSED_PATH, S_IFREG | 0600, 0); /* for the doctor */
     struct error cause = *error;
     return error_set(error, code, "%s; deploy/docs/damage.md has the remedy%s", cause.text,
                      file_is_present(DATADIR_REPLICATED_PATH)
@@ -385,6 +386,7 @@ int consensus_open(struct consensus **ret_consensus, const struct consensus_opti
         consensus_close(consensus);
         return add_remedy(code, error);
     }
+    (void)remove(DATADIR_REFUSED_PATH);
     *ret_consensus = consensus;
     return 0;
 }

@@ -208,10 +208,12 @@ static int write_report(struct salvage *salvage)
     size_t shown = 0;
     if (!salvage->keeps_history)
         buffer_printf(report, "The history was dropped.\n");
-    buffer_printf(report, losses_concern(losses, SPAN_OF_ALL)
-                              ? "Lost keys are missing unless the log had them. Uncertain ones may "
-                                "be missing, outdated or undeleted.\n"
-                              : "No key is lost or uncertain.\n");
+    if (ranges_intersect(&losses->lost, SPAN_OF_ALL))
+        buffer_printf(report, "Lost keys are missing unless the log had them.\n");
+    if (ranges_intersect(&losses->uncertain, SPAN_OF_ALL))
+        buffer_printf(report, "Uncertain keys may be missing, outdated or undeleted.\n");
+    if (!losses_concern(losses, SPAN_OF_ALL))
+        buffer_printf(report, "No key is lost or uncertain.\n");
     ranges_describe(&losses->lost, "lost", report);
     ranges_describe(&losses->uncertain, "uncertain", report);
     ranges_describe(&losses->unleased, "without lease", report);

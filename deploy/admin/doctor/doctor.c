@@ -10,16 +10,18 @@
 #include <curl/curl.h>
 #include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 const struct config_program doctor_program = {
     .name = "conure-launch doctor",
-    .purpose = "Checks the configuration, this machine, the node and the other members, and says "
-               "how to solve each\nproblem. Exits with 1 if there is one.\n"
-               "Before the first start of the node, pass its --config or its flags. Afterwards, "
-               "--data-dir is enough.",
+    .purpose = "Checks the configuration, this machine, the node and the other members, and\n"
+               "says how to solve each problem. Exits with 1 if there is one.\n"
+               "Before the first start of the node, pass its --config or its flags.\n"
+               "Afterwards, --data-dir is enough.",
     .has_late_flags = true,
     .finds_node = true,
     .shown_settings = "--data-dir",
@@ -45,6 +47,32 @@ static bool is_foreign(void)
     return has_other && !has_own;
 }
 
+static bool links_to(pid_t pid, const char *name, const char *target)
+{
+    char path[64], found[PATH_MAX] = "";
+    snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
+    return readlink(path, found, sizeof(found) - 1) > 0 && !strcmp(found, target);
+}
+
+/* The launcher that still holds the deleted lock file of this directory, or 0. A node in a container may
+ * have the same path, but it has another network namespace. */
+static pid_t find_deleted_node(const char *data_dir)
+{
+    char real[PATH_MAX] = "", lock[PATH_MAX + 32], network[64] = "", *name;
+    glob_t fds = {0};
+    pid_t found = 0;
+    (void)!realpath(data_dir, real); /* if it fails, this ends with the part that is missing */
+    snprintf(lock, sizeof(lock), "%s/" DATADIR_RUN_PATH "/launch.lock (deleted)", real);
+    (void)!readlink("/proc/self/ns/net", network, sizeof(network) - 1);
+    (void)glob("/proc/[0-9]*/fd/{?,??}", GLOB_NOSORT | GLOB_BRACE, NULL, &fds);
+    for (size_t i = 0; i < fds.gl_pathc && !found; i++) {
+        pid_t pid = (pid_t)strtol(fds.gl_pathv[i] + strlen("/proc/"), &name, 10);
+        found = links_to(pid, name + 1, lock) && links_to(pid, "ns/net", network) ? pid : 0;
+    }
+    globfree(&fds);
+    return found;
+}
+
 /* A node creates its directory, but if --data-dir is the only setting, it is more likely mistyped than new. */
 static int enter(struct doctor *doctor, struct error *error)
 {
@@ -53,6 +81,15 @@ static int enter(struct doctor *doctor, struct error *error)
     doctor->is_new =
         code || (access(DATADIR_RUN_PATH, F_OK) < 0 && access(DATADIR_STORE_PATH, F_OK) < 0);
     doctor->is_running = !doctor->is_new && datadir_lock_owner("launch");
+    pid_t pid = doctor->is_running ? 0 : find_deleted_node(code ? config->data_dir : ".");
+    if (pid)
+        return error_set(
+            error, -ENOENT,
+            "the node still runs (pid %d), but %s or files in it were deleted. If it is the only "
+            "member, first save its keys with conure-repl --server URL export. Then stop it, and "
+            "see "
+            "deploy/docs/clustering.md#replace-only-the-data, or restore a backup",
+            (int)pid, config->data_dir);
     if (code == -ENOENT && config->naming == NAMED_BY_FLAG && settings_are_defaults(config))
         return error_set(
             error, code,

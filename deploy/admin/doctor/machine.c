@@ -36,7 +36,7 @@ void check_directory(struct doctor *doctor)
     struct error error = {""};
     uid_t user = user_of_node();
     if (doctor->is_new && !staging_has_data() && elsewhere_check(doctor->config, &error)) {
-        finding_problem("bootstrap.md#how-a-cluster-is-founded", "%s", error.text);
+        finding_problem("bootstrap.md#safeguards-against-a-second-cluster", "%s", error.text);
         return;
     }
     if (doctor->is_new) {
@@ -100,7 +100,7 @@ void check_store(struct doctor *doctor)
                 : "if the other members work, move the data directory away and start the "
                   "node; otherwise restore a backup, or run conure-launch restore --salvage");
     else
-        finding_ok("%s", output);
+        finding_ok("%s; the Raft log is not checked here", output);
 }
 
 void check_repairs(struct doctor *doctor)

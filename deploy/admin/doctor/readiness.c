@@ -15,6 +15,7 @@
 #define NEW_NODE "troubleshooting.md#a-new-node-is-not-ready"
 #define LOG "log-events.md#log-events"
 #define QUORUM "quorum-loss.md"
+#define DAMAGE "damage.md#what-needs-an-operator"
 #define REPLACE "clustering.md#replace-a-node"
 #define MEMBERS_FILE "clustering.md#scale-with-a-file"
 #define LACKS_DATA .lacks_data = true
@@ -70,8 +71,11 @@ static const struct advice
     for_quorum = {QUORUM, ""},
     for_see_status = {"troubleshooting.md#daemon-down", THEN "conure-launch status shows why, and the "
         "log has details. If it was stopped, start it with conure-launch start."},
-    for_slow_node = {"monitoring.md#sick-nodes", THEN "Compare its disk, CPU and network with those of "
+    for_slow_node = {"monitoring.md#degraded-nodes", THEN "Compare its disk, CPU and network with those of "
         "the other nodes."},
+    for_slow_disk = {"troubleshooting.md#slow-disk", THEN "Compare its disk, CPU and network with those "
+        "of the other nodes."},
+    for_damaged_store = {DAMAGE, THEN "Look at its last lines in the log."},
     for_see_log = {LOG, THEN "Look at its last lines in the log."},
     for_keep_data = {"clustering.md#replace-only-the-data", THEN "Make sure that all other members run."
         THEN "Move the data directory of this node away, and keep it."},
@@ -100,6 +104,18 @@ bool readiness_lacks_data(const char *code)
     return advice_for(code)->lacks_data;
 }
 
+/* Damage and a full disk have the same code in /readyz. */
+static bool reports_damage(const struct config *config)
+{
+    struct fetched status = fetch(config, (struct fetch_call){.path = "/status"});
+    const cJSON *conditions = json_get(status.json, "conditions");
+    bool is_damaged = false;
+    for (const cJSON *each = conditions ? conditions->child : NULL; each; each = each->next)
+        is_damaged = is_damaged || !strcmp(json_get_text(each, "name"), "damaged");
+    fetched_free(&status);
+    return is_damaged;
+}
+
 /* "leader election: there is no leader ...". `is_first`: no check before it has failed. */
 static void take_line(struct doctor *doctor, char *line, bool is_first)
 {
@@ -114,6 +130,8 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     if (doctor->is_damaged && !strcmp(code, reason_storaged_down))
         return; /* it runs, and waits for the repair */
     const struct advice *advice = advice_for(code);
+    if (!strcmp(code, reason_store_unhealthy) && reports_damage(doctor->config))
+        advice = &for_damaged_store;
     doctor->is_damaged = doctor->is_damaged || advice == &for_damage;
     doctor->is_outside = doctor->is_outside || !strcmp(name, "membership");
     if (advice->write)
@@ -143,6 +161,13 @@ void check_node(struct doctor *doctor)
     unsigned before = findings_problems();
     if (doctor->is_new) {
         finding_ok("it was never started here: start it, once no problem is left");
+        return;
+    }
+    if (!doctor->is_running && access(DATADIR_REFUSED_PATH, F_OK) == 0) {
+        finding_problem(DAMAGE, "it does not run: its last start failed, because files in raft/ "
+                                "are damaged or do not match conure.db" THEN
+                                "The last error in its log has the details. Salvage or replace its "
+                                "data before you start it again.");
         return;
     }
     if (!doctor->is_running) {

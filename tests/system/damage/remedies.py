@@ -3,13 +3,16 @@
 
 usage: remedies.py BUILD [CASE...]
 """
+import http.server
 import json
 import os
 import pathlib
 import re
 import shutil
+import socketserver
 import subprocess
 import sys
+import threading
 import unittest
 
 import files
@@ -116,6 +119,58 @@ class Alone(unittest.TestCase):
         for number in files.pages_by_kind(intact)["keys"]:
             files.write_to_disk(files.store_of(node), number, files.page_of(intact, number))
         self.assertEqual(node.start().get("k/100"), "new")
+
+    def test_doctor_knows_that_the_log_has_prevented_the_start(self):
+        node = self.node
+        node.stop()
+        log, = (path for path in (node.data / "raft").rglob("*") if b"value of 100" in path.read_bytes())
+        intact = log.read_bytes()
+        self.assertTrue(files.flip_text(log, b"value of 100"))
+        self.check_refusal("damage.md")
+        done = launch(node, "doctor")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stdout, r"(?s)Raft log is not checked.*raft/ are damaged.*damage\.md")
+        self.assertNotIn("does not run: start it", done.stdout)
+        log.write_bytes(intact)
+        node.start().stop()
+        self.assertIn("does not run: start it", launch(node, "doctor").stdout)
+
+    def test_doctor_finds_the_node_of_a_deleted_directory(self):
+        node = self.node
+        wait_for("the deletion", lambda: shutil.rmtree(node.data, ignore_errors=True) or not node.data.exists())
+        for _ in "missing", "empty":
+            done = launch(node, "doctor", f"--http-addr={node.http}")
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stdout, rf"still runs \(pid {node.child.pid}\).*deleted.*export.*backup")
+            self.assertNotRegex(done.stdout, "another port|never started")
+            node.data.mkdir(exist_ok=True)
+        self.assertEqual(values_in(output_of(f"{BUILD}/conure-repl", f"--server=http://{node.http}", "export")), VALUES)
+
+    def test_advice_fits_a_single_node_with_a_damaged_page(self):
+        node = self.node
+        rebuild_from_backup(node)
+        node.stop()
+        self.assertTrue(files.flip_text(files.store_of(node), b"value of 100"))
+        self.assertGreaterEqual(request(node.start().http, "GET /kv/k/100")[0], 500)
+        wait_for("the link", lambda: "See deploy/docs/damage.md#what-needs" in launch(node, "doctor").stdout)
+        printed = launch(node, "restore", "--salvage", move_aside(node)).stdout
+        self.assertRegex(printed, "(?s)Lost keys are missing.*If there were other members")
+        self.assertNotIn("Uncertain", printed)
+
+    def test_doctor_does_not_take_a_slow_or_full_disk_for_damage(self):
+        class Readiness(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.wfile.write(b"HTTP/1.0 503 \r\n\r\n"
+                                 b"[-] a disk_slow: x\n[-] b lagging: x\n[-] c store_unhealthy: x\n")
+            do_PUT = do_DELETE = do_GET
+
+        path = self.node.data / "run/admin.sock"
+        path.unlink()
+        server = self.enterContext(socketserver.UnixStreamServer(str(path), Readiness))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        self.assertEqual(re.findall(r"(?s) [abc]: x.*?md#(\S+)", launch(self.node, "doctor").stdout)[:3],
+                         ["slow-disk", "degraded-nodes", "log-events"])
 
     def test_branch_costs_no_key(self):
         rebuild_from_backup(self.node)

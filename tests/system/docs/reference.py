@@ -74,6 +74,10 @@ def check_help(root, build):
         if not re.search(rf" {name}[,\n]", short):
             yield f"conure-repl --help: {name} is missing"
     yield from check_page(root, "conure-repl", commands + options, {})
+    if max(map(len, help_of(build, "conure-launch", "doctor --help").splitlines())) > 80:
+        yield "conure-launch doctor --help is wider than 80 columns"
+    if "--salvage" not in help_of(build, "conure-launch"):
+        yield "conure-launch --help: --salvage is missing"
     for command, flag in ("restore", "--at"), ("ready", "--wait"), ("status", "--json"):
         if f"\nflags:\n  {flag} " not in help_of(build, "conure-launch", f"{command} --help"):
             yield f"conure-launch {command} --help does not begin with {flag}"
