@@ -214,8 +214,10 @@ static void note_failure(struct attempt *attempt, enum outcome outcome)
     if (outcome == OUTCOME_ANSWERED)
         client_describe_failure(&attempt->client->answer, attempt->error);
     add_server(attempt->error, "", server, (int)strlen(server));
-    if (!failure->text[0] || clock_monotonic_ms() + EARLY_MS < attempt->until_ms)
-        *failure = *attempt->error;
+    if (failure->text[0] && clock_monotonic_ms() + EARLY_MS >= attempt->until_ms)
+        return;
+    *failure = *attempt->error;
+    attempt->client->has_refused[attempt->server] = outcome == OUTCOME_ANSWERED;
 }
 
 /* A request without a token only looks for a server that runs. */

@@ -20,6 +20,7 @@ struct client {
     struct exchange_answer answer; /* of the last call */
     /* If the last call failed on every server: the reason for each of them. */
     struct error failures[REPL_SERVERS_MAX];
+    bool has_refused[REPL_SERVERS_MAX]; /* the reason is from an answer of that server */
     unsigned failures_count;
 };
 

@@ -87,8 +87,7 @@ static int enter(struct doctor *doctor, struct error *error)
             error, -ENOENT,
             "the node still runs (pid %d), but %s or files in it were deleted. If it is the only "
             "member, first save its keys with conure-repl --server URL export. Then stop it, and "
-            "see "
-            "deploy/docs/clustering.md#replace-only-the-data, or restore a backup",
+            "see deploy/docs/clustering.md#replace-only-the-data, or restore a backup",
             (int)pid, config->data_dir);
     if (code == -ENOENT && config->naming == NAMED_BY_FLAG && settings_are_defaults(config))
         return error_set(

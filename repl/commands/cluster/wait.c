@@ -30,7 +30,7 @@ struct waiter {
 static void choose_failure(const struct client *client, struct error *problem)
 {
     for (unsigned i = 0; i < client->failures_count; i++)
-        if (!i || strstr(client->failures[i].text, "(HTTP 503)"))
+        if (!i || client->has_refused[i])
             *problem = client->failures[i];
 }
 
