@@ -9,6 +9,7 @@
 
 #define READ_CHUNK_BYTES (256u << 10)
 
+/* The chunk contains its first record completely, unless the length in that record is damaged. */
 static bool visit_bytes(const struct segment *segment, const uint8_t *bytes, uint64_t length,
                         uint64_t *index, uint64_t last, log_visit_fn *fn, void *context,
                         int *ret_code)
@@ -16,7 +17,7 @@ static bool visit_bytes(const struct segment *segment, const uint8_t *bytes, uin
     struct record record;
     uint64_t at = 0;
     while (*index <= last && at + RECORD_HEADER_BYTES <= length) {
-        if (record_bytes_of(wire_load_u32(bytes + at)) > length - at)
+        if (at && record_bytes_of(wire_load_u32(bytes + at)) > length - at)
             return true; /* the chunk ends within this record: the next chunk begins here */
         if (record_decode(bytes + at, length - at, segment->header.crc, &record) ||
             record.index != *index) {

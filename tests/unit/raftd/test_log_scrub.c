@@ -97,5 +97,39 @@ START_TEST(test_log_scrub_ignores_segments_that_change_while_it_reads)
 }
 END_TEST
 
-UNIT_MAIN("log_scrub", test_log_scrub_finds_damage_in_all_that_is_durable,
+static bool count_record(void *count, const struct record *record)
+{
+    ck_assert_uint_eq(record->index, ++*(uint64_t *)count);
+    return true;
+}
+
+/* A read can meet the damage before the scrub. A wrong length may point beyond all that was read. */
+START_TEST(test_log_read_ends_at_each_flipped_bit_of_a_header)
+{
+    const uint32_t bytes = 100000; /* the third record crosses the end of a chunk */
+    enter_folder();
+    ck_assert_int_eq(open_log(0, 0), 0);
+    append_durable(4, bytes);
+    log_release(log_open_now, durable);
+    int fd = open(FIRST_SEGMENT, O_RDWR);
+    for (uint64_t intact = 0; intact < 4; intact++) {
+        for (unsigned bit = 0; bit < 8 * RECORD_HEADER_BYTES; bit++) {
+            off_t at = (off_t)(SEGMENT_HEADER_BYTES + intact * record_bytes_of(bytes) + bit / 8);
+            uint64_t count = 0;
+            uint8_t byte;
+            ck_assert_int_eq(pread(fd, &byte, 1, at), 1);
+            ck_assert_int_eq(pwrite(fd, &(uint8_t){(uint8_t)(byte ^ 1u << bit % 8)}, 1, at), 1);
+            ck_assert_int_eq(log_read(log_open_now, 1, 4, count_record, &count), -EBADMSG);
+            ck_assert_uint_eq(count, intact);
+            ck_assert_int_eq(pwrite(fd, &byte, 1, at), 1);
+        }
+    }
+    ck_assert_int_eq(close(fd), 0);
+    log_close(log_open_now);
+    leave_folder();
+}
+END_TEST
+
+UNIT_MAIN("log_scrub", test_log_read_ends_at_each_flipped_bit_of_a_header,
+          test_log_scrub_finds_damage_in_all_that_is_durable,
           test_log_scrub_ignores_segments_that_change_while_it_reads)
