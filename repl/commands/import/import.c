@@ -332,8 +332,7 @@ static int finish(const struct import *import)
         return FAIL(import->invocation, EXIT_CODE_FAILURE, "%s: %s", import->name, error.text);
     if (import->json.is_selection)
         (void)FAIL(import->invocation, EXIT_CODE_OK,
-                   "%s does not end like an export, so its lines were taken as a selection; "
-                   "all of them were read, but check that the file is not truncated",
+                   "%s does not end like an export, so its lines were taken as a selection",
                    import->name);
     return EXIT_CODE_OK;
 }
