@@ -100,7 +100,7 @@ class Scrub(unittest.TestCase):
         node = self.enterContext(new_node())
         flip(node.data / "raft/hard_state", b"n0")
         self.assertRegex(repr(scrub(node)), r"^\(1, .*n0: damaged: raft/hard_state is damaged")
-        self.assertIn("hard_state_damaged", node.output())
+        node.wait_until("it is logged", lambda: "hard_state_damaged" in node.output())
         self.assertEqual(scrub(node)[0], 0)
         (node.data / "raft/hard_state").unlink()
         self.assertEqual([scrub(node)[0], scrub(node)[0]], [1, 0])
@@ -119,7 +119,7 @@ class Scrub(unittest.TestCase):
         self.assertEqual(report(node)["state"], "none")
         flip(node.data / "store/conure.db", b"in the store")
         wait_for("the damage is found", lambda: "scrub_found_damage" in node.output())
-        self.assertIn("page_damaged", node.output())
+        node.wait_until("it is logged", lambda: "page_damaged" in node.output())
         self.assertRegex(repr(scrub(node)), r"^\(1, .*n0: damaged: page \d+ of store/conure.db")
 
     def test_no_success_if_a_daemon_ends_meanwhile(self):
