@@ -41,6 +41,13 @@ def launch(node, *words):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
+def run_from_page(node, first_word, replacements={}):
+    script, = re.findall(rf"(?s)```sh\n({first_word} .*?)```", PAGE.read_text())
+    for example, actual in replacements.items():
+        script = script.replace(example, actual)
+    subprocess.run(["sh", "-ec", script], cwd=node.folder, env={"PATH": f"{BUILD}:{os.defpath}"}, check=True)
+
+
 def move_aside(node):
     node.stop()
     return node.data.rename(node.data.with_suffix(".damaged"))
@@ -82,8 +89,7 @@ class Alone(unittest.TestCase):
         files.overwrite(files.store_of(node), 0, bytes(20 * files.PAGE))
         self.check_refusal("meta pages")
         node.data, node.name = node.data.rename(node.folder / "data"), "node1"
-        script, = re.findall(r"(?s)```sh\n(mv .*?)```", PAGE.read_text())
-        subprocess.run(["sh", "-ec", script], cwd=node.folder, env={"PATH": f"{BUILD}:{os.defpath}"}, check=True)
+        run_from_page(node, "mv")
         self.assertEqual(values_in(node.start().shell("export")), VALUES)
 
     def test_page_costs_only_its_keys_and_a_backup_has_them(self):
@@ -102,12 +108,14 @@ class Alone(unittest.TestCase):
         self.assertTrue("k/100" in lost and len(lost) <= KEYS_OF_A_PAGE, lost)
         self.assertEqual(result.values, {key: VALUES[key] for key in VALUES.keys() - lost} | {"z": "only in the log"})
         self.assertEqual(result.ranges[1:], [("uncertain", "first", "first\0")])
-        other = Node(BUILD)
-        other.restore(node.folder / "backup")
-        with other:
-            (node.folder / "keys").write_text(other.shell("export", "k/"))
-        node.start().shell("import", "--if-absent", node.folder / "keys")
-        self.assertEqual(values_in(node.shell("export")), VALUES | {"z": "only in the log"})
+        node.start().shell("delete", "k/299")
+        node.put("k/100", "later")
+        _, first, end = result.ranges[0]
+        run_from_page(node, "conure-launch", {"monday.backup": "backup", "/var/lib/conuredb": str(node.data),
+                                              '"a/17"': json.dumps(first), '"a/3"': json.dumps(end)})
+        expected = VALUES | {"z": "only in the log", "k/100": "later"}
+        del expected["k/299"]
+        self.assertEqual(values_in(node.shell("export")), expected)
 
     def test_restart_after_the_error_has_passed(self):
         node = self.node
