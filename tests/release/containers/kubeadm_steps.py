@@ -187,6 +187,19 @@ def tell_kubernetes():
     wait_for("the API server has all endpoints", has_all_endpoints)
 
 
+def pause_controllers():
+    """With the commands of undo-kubernetes.md, whose own test has no static pods."""
+    def is_running():
+        return "kube-controller" in call("ps", "-eo", "comm")
+
+    stop, start = re.findall(r"`(mv .*?)`", (STAGED / "deploy/docs/undo-kubernetes.md").read_text())
+    assert is_running()
+    operator.type(stop)
+    wait_for("the controller manager has stopped", lambda: not is_running())
+    operator.type(start)
+    wait_for("the controller manager runs", is_running)
+
+
 def etcd_certificates():
     return [(PKI / name).read_text() for name in ("etcd/server.crt", "apiserver-etcd-client.crt")]
 
@@ -243,8 +256,8 @@ def move_back():
 
 
 STEPS = (create_cluster, undo_failed_move, move, put_manifest_back, remove_etcd_pod, upgrade_with_local_etcd,
-         create_manifest_again, remove_etcd_pod, tell_kubernetes, renew_certificates, restart_everything, upgrade,
-         move_back)
+         create_manifest_again, remove_etcd_pod, tell_kubernetes, pause_controllers, renew_certificates,
+         restart_everything, upgrade, move_back)
 
 
 def set_up():
