@@ -378,8 +378,7 @@ MUTANTS = [
          ""),
     ]),
     ("a large entry in flight counts as lost", "large packets", [
-        ("        progress->stall_ms = progress->lag_ms = 0;\n",
-         "        progress->stall_ms = 0;\n"),
+        ("if (progress) progress->stall_ms = progress->lag_ms = 0;", "if (progress) progress->stall_ms = 0;"),
     ]),
     ("entries that arrived are sent again until they are durable", "large packets", [
         ("    progress->next = progress->arrived + 1;\n",

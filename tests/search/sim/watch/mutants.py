@@ -92,7 +92,8 @@ MUTANTS = {
          "(stream->delivered = 0, watch_stream_at_least(stream, stream->progress))"),
         ("progress is below the start", "needed = watch->floor > needed ? watch->floor : needed;", ""),
         ("a notification is below the start", "|| reached < watch->floor", ""),
-        ("progress is sent within a revision", "if (stream->long_revision.watch) return;", ""),
+        ("progress is sent within a revision", "if (stream->long_revision.watch) return; if (TAILQ_EMPTY",
+         "if (TAILQ_EMPTY"),
         ("idle watches answer no request", "wake_at(stream, needed);", ""),
         ("a second request is forgotten", "stream->progress = stream->newest_progress;", "stream->progress = 0;"),
         ("there is only one notification", "progress_begin(stream);", ""),
@@ -111,7 +112,7 @@ MUTANTS = {
          " size_t rest = end ? end + 1 - all->bytes : 0; end = buffer_reserve(all, rest);"
          " memcpy(end, all->bytes, rest);"
          " memmove(all->bytes, all->bytes + rest, all->length); }"),
-        ("a request uses an earlier revision", "duplex_allow(&stream->duplex, stream->asked_bytes);",
+        ("a request uses an earlier revision", "duplex_allow(&stream->duplex, bytes);",
          "duplex_allow(&stream->duplex, stream->duplex.out.request->body.length);"),
         ("an id is chosen twice", "while (watch_stream_find(stream, stream->next_id)) stream->next_id++;", ""),
     ],
@@ -147,4 +148,5 @@ def main(root, work, *libraries):
     sys.exit(0 if all(job.result()[0] for job in jobs) else 1)
 
 
-main(*sys.argv[1:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])
