@@ -5,6 +5,21 @@ A bug that the simulator no longer finds moves here. The patches have the form o
 
 # (name, commit of the fix or None, test program, its case, [(file, before, after)])
 MISSES = [
+    # Repairs came later, so a node under repair stays closed.
+    ("a joining node serves data without credentials", "b80ed5a5",
+     "tests/system/clients/joining.py", "Joining.test_tokens", [
+         ("raftd/status/availability.c", "!has_applied_join(availability, own->voter)) {", "false) {"),
+         ("httpd/backend/status/liveness.c",
+          "[LIVENESS_JOINING] = availability_is_joining(front),",
+          "[LIVENESS_JOINING] = false,"),
+         ("httpd/backend/status/liveness.c",
+          "[LIVENESS_DIVERTED] = diversion_ends_watches(front) &&",
+          "[LIVENESS_DIVERTED] = diversion_ends_watches(front) && "
+          '(!availability_is_joining(front) || strstr(state->reason.code, "repair")) &&'),
+         ("httpd/etcd/watch/watch.c",
+          "availability_may_be_joining(front) ||",
+          'strstr(front->availability.state.reason.code, "repair") ||'),
+     ]),
     ("a front end learns too late that a token was deleted", "602474ec",
      "tests/unit/storaged/storaged_test_fronts", "test_fronts_get_a_second_change_before_newer_data", [
          ("storaged/serve/token_calls.c",

@@ -6,20 +6,6 @@ A text is matched regardless of white space, and occurs exactly once in its file
 # (name, commit of the fix, pattern of the violation that counts, [(file, before, after)])
 REVERTED = [
     # ---- release 0.5 ----
-    # Repairs came later, so a node under repair stays closed.
-    ("a joining node serves data without credentials", "b80ed5a5", "responds with 200|a stale read", [
-        ("raftd/status/availability.c", "!has_applied_join(availability, own->voter)) {", "false) {"),
-        ("httpd/backend/status/liveness.c",
-         "[LIVENESS_JOINING] = availability_is_joining(front),",
-         "[LIVENESS_JOINING] = false,"),
-        ("httpd/backend/status/liveness.c",
-         "[LIVENESS_DIVERTED] = diversion_ends_watches(front) &&",
-         "[LIVENESS_DIVERTED] = diversion_ends_watches(front) && "
-         '(!availability_is_joining(front) || strstr(state->reason.code, "repair")) &&'),
-        ("httpd/etcd/watch/watch.c",
-         "availability_may_be_joining(front) ||",
-         'strstr(front->availability.state.reason.code, "repair") ||'),
-    ]),
     ("a lagging node denies valid tokens and rights", "602474ec", "responds with 40[13]", [
         ("httpd/backend/auth/access.c",
          "if (request->knowledge == KNOWLEDGE_CURRENT || proof_of(request))", "if (true)"),
