@@ -29,7 +29,7 @@ static uint32_t lasting(const struct raftd *raftd)
     uint64_t late_ms = health_late_ms(&raftd->health), ms = late_ms << raftd->handover.doublings;
     return condition_if(feed_outage_ms(raftd->feed) >= late_ms, IS(storaged_down)) |
            condition_if(feed_silence_ms(raftd->feed) >= ms, IS(storaged_hangs)) |
-           condition_if(pace->sync_ms >= late_ms &&
+           condition_if(pace->sync_ms >= PACE_LATE_SYNC_MS &&
                             pace->late_syncs_ms + pace->sync_ms >= PACE_LASTING * ms,
                         IS(disk_slow));
 }

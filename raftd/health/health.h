@@ -59,5 +59,5 @@ uint32_t health_of(const struct health *health, uint64_t member);
 bool health_is_good(const struct health *health, uint64_t member);
 /* 0, or an index at which this node disagrees with another one that may be right. */
 uint64_t health_mismatch_index(const struct health *health);
-/* storaged or the disk is late after this time. */
+/* A delay of storaged, the disk or the network is tolerated for this time. */
 uint64_t health_late_ms(const struct health *health);

@@ -15,17 +15,17 @@ static bool follow_disk(struct pace *pace, const struct pace_facts *facts)
     if (facts->persisted_index != pace->persisted_index) {
         pace->persisted_index = facts->persisted_index;
         pace->last_sync_ms = pace->sync_ms;
-        if (pace->sync_ms >= facts->late_ms)
+        if (pace->sync_ms >= PACE_LATE_SYNC_MS)
             pace->late_syncs_ms += pace->sync_ms;
-        else if (pace->sync_ms >= facts->late_ms / 2) /* barely in time is no recovery */
+        else if (pace->sync_ms >= PACE_LATE_SYNC_MS / 2) /* barely in time is no recovery */
             pace->late_syncs_ms -= MIN(pace->late_syncs_ms, pace->sync_ms / 2);
         else
             pace->late_syncs_ms = 0;
     }
     pace->sync_ms = facts->sync_ms;
-    if (pace->sync_ms >= facts->late_ms)
+    if (pace->sync_ms >= PACE_LATE_SYNC_MS)
         pace->late_until_ms = facts->now_ms + PACE_LASTING * facts->late_ms;
-    return pace_sync_ms(pace) >= facts->late_ms && facts->now_ms < pace->late_until_ms;
+    return pace_sync_ms(pace) >= PACE_LATE_SYNC_MS && facts->now_ms < pace->late_until_ms;
 }
 
 /* Returns whether reads time out. A target stays until it is reached, or the others report less. */

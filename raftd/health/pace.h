@@ -7,12 +7,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* A write can wait for two syncs, and its time limit does not grow with the election timeout. */
+#define PACE_LATE_SYNC_MS 1000u
 #define PACE_LASTING 3u /* a disk is slow after late syncs of so many times `late_ms` in a row */
 #define PACE_FASTER 4u  /* and only if the syncs of a quorum are so many times faster */
 
 struct pace_facts {
     uint64_t now_ms;
-    uint64_t late_ms; /* a sync that takes so long is late */
+    uint64_t late_ms; /* a delay that is tolerated; it grows with the election timeout */
     uint64_t read_ms; /* a read that waits so long fails */
     uint64_t persisted_index, applied_index;
     uint64_t sync_ms; /* the age of the sync in progress, or 0 */

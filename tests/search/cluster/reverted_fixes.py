@@ -61,7 +61,7 @@ REVERTED = [
         ("httpd/backend/status/diversion.c", "return condition_if(has_choice, conditions);", "return 0;"),
     ]),
     ("a leader with a slow disk does not hand over", "b47ff3a7", "does not serve", [
-        ("raftd/handover.c", "condition_if(pace->sync_ms >= late_ms &&", "condition_if(false &&"),
+        ("raftd/handover.c", "condition_if(pace->sync_ms >= PACE_LATE_SYNC_MS &&", "condition_if(false &&"),
     ]),
     ("a damaged store is not repaired", "5812ea1f", "exits with 125|no other member", [
         ("storaged/serve/damage.c", "return file_is_present(DATADIR_REPLICATED_PATH);", "return false;"),

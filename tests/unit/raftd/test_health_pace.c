@@ -87,6 +87,22 @@ START_TEST(test_separate_stalls_do_not_add_up)
 }
 END_TEST
 
+START_TEST(test_long_election_timeout_only_delays_the_verdict)
+{
+    static const uint64_t syncs_ms[] = {1000, 2500, 6000, 15000};
+    for (unsigned i = 0; i < sizeof(syncs_ms) / sizeof(*syncs_ms); i++) {
+        begin(0);
+        facts.late_ms = 10000;
+        facts.read_ms = PACE_LASTING * facts.late_ms;
+        run((unsigned)(facts.read_ms / syncs_ms[i]) - 1, syncs_ms[i]);
+        ck_assert_uint_eq(ever, 0);
+        run(1, syncs_ms[i]);
+        run(10, syncs_ms[i]);
+        ck_assert_uint_eq(always, IS(disk_slow));
+    }
+}
+END_TEST
+
 START_TEST(test_idle_disk_is_not_slow)
 {
     begin(0);
@@ -141,4 +157,5 @@ END_TEST
 UNIT_MAIN("pace", test_syncs_that_are_barely_in_time_do_not_hide_late_ones,
           test_node_gets_time_to_catch_up_after_a_slow_vote,
           test_lasting_slowness_has_a_steady_verdict, test_separate_stalls_do_not_add_up,
-          test_idle_disk_is_not_slow, test_lag_has_three_causes)
+          test_long_election_timeout_only_delays_the_verdict, test_idle_disk_is_not_slow,
+          test_lag_has_three_causes)
