@@ -367,6 +367,8 @@ static uint64_t scout_revoke(struct apply *apply, const struct lease_revoke *rev
         return 0;
     system_scout(store, 'W', &revoke->id, NULL); /* its lock */
     uint32_t count = revoked_keys(apply, &lease);
+    if (count > apply_steps_left(apply) / WORK_OF_DELETED_KEY)
+        return 0; /* it will be refused without reading a key */
     struct system_key first = system_key_of('K', &revoke->id, NULL);
     scout_range(&store->trees[TREE_SYSTEM],
                 (struct scout_range){system_bytes(&first), .direction = FORWARD, .records = count});

@@ -2,8 +2,10 @@
  * read in turn. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/txn.h"
+#include "proto/commands/work.h"
 #include "storaged/tree/cursor.h"
 #include "storaged/tree/scout.h"
 
@@ -114,8 +116,8 @@ START_TEST(test_scout_seek_fails_at_any_read)
 }
 END_TEST
 
-/* Frees the command. */
-static void scout_with_ever_more_checks(struct buffer *command)
+/* Frees the command. Returns how many attempts it took. */
+static unsigned scout_with_ever_more_checks(struct buffer *command)
 {
     struct buffer body = {0};
     struct apply_entry entry = entry_of(command);
@@ -134,6 +136,7 @@ static void scout_with_ever_more_checks(struct buffer *command)
     ck_assert_uint_gt(checks, 1);
     buffer_free(&body);
     buffer_free(command);
+    return checks;
 }
 
 START_TEST(test_scout_of_an_entry_ends_at_any_read)
@@ -148,4 +151,23 @@ START_TEST(test_scout_of_an_entry_ends_at_any_read)
 }
 END_TEST
 
-UNIT_MAIN("scout", test_scout_seek_fails_at_any_read, test_scout_of_an_entry_ends_at_any_read)
+static unsigned checks_of_revoke(uint32_t work_limit)
+{
+    struct buffer command = {0};
+    envelope_encode(&command, &(struct envelope){.work_limit = work_limit});
+    lease_revoke_encode(&command, &(struct lease_revoke){.id = lease});
+    return scout_with_ever_more_checks(&command);
+}
+
+START_TEST(test_scout_of_a_refused_revoke_needs_no_keys)
+{
+    const uint32_t work = KEYS * WORK_OF_DELETED_KEY, few = 10;
+    open_with_leased_keys();
+    ck_assert_uint_gt(checks_of_revoke(work), few);
+    ck_assert_uint_le(checks_of_revoke(work - 1), few);
+    close_undamaged();
+}
+END_TEST
+
+UNIT_MAIN("scout", test_scout_of_a_refused_revoke_needs_no_keys, test_scout_seek_fails_at_any_read,
+          test_scout_of_an_entry_ends_at_any_read)
