@@ -6,7 +6,8 @@
  * - A call has a deadline and ends with exactly one outcome. The bus never repeats a call.
  * - A restarted server is noticed. After connecting, the client sends HELLO, and the server answers
  *   with WELCOME, which contains its boot epoch. All later frames contain this epoch. If the
- *   connection ends, all calls in flight end with BUS_PEER_GONE, after the replies that arrived.
+ *   connection ends, all calls in flight end with BUS_PEER_GONE or BUS_NOT_SENT, after the replies
+ *   that arrived.
  * - Calls in flight, queued bytes and received bytes are limited (common/limits.h).
  *
  * nng's REQ/REP sockets are not used because of a defect in nng 1.5.2: if a peer disappears during
@@ -50,7 +51,16 @@ enum bus_end {
     BUS_REPLIED,   /* `type` and `body` are the reply */
     BUS_TIMED_OUT, /* the deadline passed: the outcome is unknown */
     BUS_PEER_GONE, /* the connection ended: the outcome is unknown */
+    /* The connection ended before the whole call was written, so it has no effect. An encrypted
+     * connection cannot tell, and reports BUS_PEER_GONE. */
+    BUS_NOT_SENT,
 };
+
+/* Whether the call has ended together with its connection. on_down follows. */
+static inline bool bus_is_disconnect(enum bus_end end)
+{
+    return end == BUS_PEER_GONE || end == BUS_NOT_SENT;
+}
 
 /* Called when a call ends. `body` is NULL unless it was replied to, and valid only during the
  * callback. */

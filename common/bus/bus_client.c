@@ -4,7 +4,7 @@
  *   DOWN  ---------------> GREETING ----------------------> UP ------------> LEAVING
  *     ^                       |  ^ HELLO again             |                    |
  *     +-----------------------+--+-------------------------+--------------------+
- *            connection ended: calls in flight end with BUS_PEER_GONE
+ *            connection ended: calls in flight end with BUS_PEER_GONE or BUS_NOT_SENT
  *
  * While it is down, the client tries to connect. The pause between two attempts doubles until a
  * server has sent WELCOME. Over TCP, HELLO is not repeated on a connection that has not answered
@@ -46,6 +46,7 @@ enum client_state {
 
 struct call {
     uint64_t correlation; /* 0: unused */
+    uint64_t position;    /* where its frame ends in the stream */
     bus_reply_fn *fn;
     void *context;
     struct bus_client *client;
@@ -132,6 +133,7 @@ int bus_call(struct bus_client *client, uint16_t type, struct buffer *body, uint
         return BUS_FULL;
     call->correlation = ++client->correlation_last;
     client_send(client, type, call->correlation, body);
+    call->position = bus_stream_position(client->stream);
     call->fn = fn;
     call->context = context;
     loop_timer_set(client->options.loop, &call->timer, deadline_ms, call_on_deadline, call);
@@ -217,14 +219,14 @@ static void client_on_hello_answered(struct bus_client *client)
     client_greet_later(client, GREETING_RETRY_MS);
 }
 
-static void client_go_down(struct bus_client *client)
+static void client_go_down(struct bus_client *client, uint64_t sent_position)
 {
     bool was_up = client->state >= CLIENT_UP;
     client->state = CLIENT_DOWN;
     loop_timer_cancel(client->options.loop, &client->hello_timer);
-    for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)
-        if (client->calls[i].correlation)
-            call_end(&client->calls[i], BUS_PEER_GONE, 0, NULL);
+    for (struct call *call = client->calls; call < client->calls + LIMIT_BUS_CALLS_MAX; call++)
+        if (call->correlation)
+            call_end(call, call->position > sent_position ? BUS_NOT_SENT : BUS_PEER_GONE, 0, NULL);
     if (was_up)
         client->options.on_down(client->options.context);
 }
@@ -480,6 +482,7 @@ static bool client_was_rejected(const struct bus_client *client, int damage)
 static void client_on_end(void *context, int damage)
 {
     struct bus_client *client = context;
+    uint64_t sent_position = bus_stream_sent_position(client->stream);
     if (client_was_rejected(client, damage))
         client->dial_code = -EKEYREJECTED;
     bus_stream_free(client->stream);
@@ -488,7 +491,7 @@ static void client_on_end(void *context, int damage)
         client_dial_later(client);
     else
         client_dial_next(client);
-    client_go_down(client);
+    client_go_down(client, sent_position);
 }
 
 void bus_client_reset(struct bus_client *client)
@@ -611,6 +614,6 @@ void bus_client_free(struct bus_client *client)
 void bus_client_retire(struct bus_client *client)
 {
     if (client)
-        client_go_down(client);
+        client_go_down(client, UINT64_MAX); /* a callback could still flush the stream */
     bus_client_free(client);
 }

@@ -134,6 +134,7 @@ struct bus_stream {
     struct frames sending;       /* belongs to nng during a write */
     size_t sent;                 /* bytes of `sending` that were sent */
     uint64_t written_bytes;      /* total of this connection */
+    uint64_t position;           /* the end of the last frame */
     struct frames queued;
     struct loop_task flush;
     size_t body_bytes_max;
@@ -545,6 +546,7 @@ static void queue_without_copy(struct bus_stream *stream, struct buffer *body, b
 
 void bus_stream_send(struct bus_stream *stream, const struct frame *frame, struct buffer *body)
 {
+    stream->position += FRAME_HEADER_BYTES + frame->body_bytes;
     if (stream->has_ended || stream->is_peer_gone)
         return;
     struct buffer *into = stream_queue_end(stream);
@@ -578,6 +580,21 @@ uint64_t bus_stream_delivered_bytes(struct bus_stream *stream)
         (void)ioctl(stream->socket_fd, SIOCOUTQ, &kept_bytes);
     uint64_t kept = (uint64_t)kept_bytes;
     return kept < stream->written_bytes ? stream->written_bytes - kept : 0;
+}
+
+uint64_t bus_stream_position(const struct bus_stream *stream)
+{
+    return stream->position;
+}
+
+uint64_t bus_stream_sent_position(const struct bus_stream *stream)
+{
+    if (stream->session) /* written_bytes counts TLS records, not frames */
+        return stream->position;
+    if (transfer_is_idle(&stream->send))
+        return stream->written_bytes;
+    /* nng's thread may complete its write at any moment. */
+    return stream->written_bytes + frames_bytes(&stream->sending) - stream->sent;
 }
 
 const struct cluster_key *bus_stream_key(const struct bus_stream *stream)

@@ -87,6 +87,10 @@ size_t bus_stream_unsent_bytes(struct bus_stream *stream);
 /* The number of bytes that the peer's kernel has received. If the socket is unknown: that this
  * kernel has accepted. */
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream);
+/* The total length of all frames so far, including those that were discarded. */
+uint64_t bus_stream_position(const struct bus_stream *stream);
+/* The peer cannot have received a frame that ends after this position. */
+uint64_t bus_stream_sent_position(const struct bus_stream *stream);
 /* When bytes last arrived (loop_now_ms). 0 while the stream does not read because the peer has to
  * read first. */
 uint64_t bus_stream_received_ms(const struct bus_stream *stream);

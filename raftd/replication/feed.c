@@ -203,7 +203,7 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
     feed->asked = false;
     if (end == BUS_REPLIED)
         feed_on_answer(feed);
-    if ((feed->state != FEED_ASKING && feed->state != FEED_FEEDING) || end == BUS_PEER_GONE)
+    if ((feed->state != FEED_ASKING && feed->state != FEED_FEEDING) || bus_is_disconnect(end))
         return;
     if (end != BUS_REPLIED || type != PROTO_STORE_STATUS_OK || decode_status(feed, body, &status)) {
         feed_ask_later(feed, end);
@@ -281,7 +281,7 @@ static void feed_on_emptied(void *context, enum bus_end end, uint16_t type,
 {
     struct feed *feed = context;
     struct install_reply reply = {.status = PROTO_STATUS_UNKNOWN};
-    if (feed->state != FEED_EMPTYING || end == BUS_PEER_GONE)
+    if (feed->state != FEED_EMPTYING || bus_is_disconnect(end))
         return;
     bool ok = end == BUS_REPLIED && type == PROTO_INSTALL_OK && !install_ok_decode(body, &reply) &&
               reply.status == PROTO_STATUS_OK;
@@ -365,7 +365,7 @@ static void feed_on_reply(void *context, enum bus_end end, uint16_t type, struct
     feed->calls_count--;
     if (end == BUS_REPLIED)
         feed_on_answer(feed);
-    if (end == BUS_PEER_GONE)
+    if (bus_is_disconnect(end))
         return; /* feed_on_down follows */
     if (end == BUS_REPLIED && feed_on_applied(feed, &call, type, body, &status) &&
         feed->state == FEED_FEEDING)

@@ -97,7 +97,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
 {
     struct quota_checks *checks = context;
     struct quota_checked reply;
-    if (end == BUS_PEER_GONE)
+    if (bus_is_disconnect(end))
         return_first(checks, NULL);
     else if (end == BUS_REPLIED && type == PROTO_QUOTA_CHECKED &&
              !quota_checked_decode(body, &reply) && reply.verdicts_bytes == checks->sent_commands)

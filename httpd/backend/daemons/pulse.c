@@ -22,7 +22,7 @@ static void on_answer(void *context, enum bus_end end, uint16_t type, struct wir
     bool was_lost = pulse->is_lost;
     (void)type, (void)body;
     pulse->is_asked = false;
-    if (end == BUS_PEER_GONE)
+    if (bus_is_disconnect(end))
         return;
     pulse->is_lost = end == BUS_TIMED_OUT;
     if (pulse->is_lost && !was_lost)

@@ -252,6 +252,8 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
                        proto_entry_of(row->call)->name, upstream_name(row->peer),
                        proto_status_name(status));
         end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
+    } else if (bus_end == BUS_NOT_SENT) {
+        end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (bus_end != BUS_REPLIED || type != row->reply) {
         end(rpc, lost_status(rpc, bus_end == BUS_TIMED_OUT), NULL);
     } else if (row->has_data && conditions_with(front->availability.conditions, NO_DATA)) {

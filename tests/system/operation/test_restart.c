@@ -107,6 +107,40 @@ START_TEST(test_stopped_raftd_is_503_and_started_again_serves)
 }
 END_TEST
 
+/* httpd gets no CPU while raftd stops. It then finds the request together with raftd's last message,
+ * and accepts it before it has seen the end of that connection. */
+START_TEST(test_write_that_never_reached_raftd_is_503)
+{
+    static const char *const requests[] = {
+        "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n2",
+        "DELETE /kv/a HTTP/1.1\r\nHost: localhost\r\nIdempotency-Key: k\r\n\r\n",
+        "POST /remove HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n{\"ID\":\"b\"}",
+    };
+    struct node node;
+    char output[4096];
+    node_new(&node, "http_processes: 1\n");
+    node_start(&node);
+    pid_t httpd = node_daemon_pid(&node, "httpd");
+    struct client *client = client_new(node.url, 10000);
+    for (unsigned i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
+        int fd = raw_connect(&node, 0);
+        raw_send(fd, "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n1");
+        receive_status(fd, "200");
+        ck_assert_int_eq(kill(httpd, SIGSTOP), 0);
+        ck_assert_int_eq(node_launch_command(&node, "stop raftd", output, sizeof(output)), 0);
+        raw_send(fd, requests[i]);
+        ck_assert_int_eq(kill(httpd, SIGCONT), 0);
+        receive_status(fd, "503");
+        close(fd);
+        ck_assert_int_eq(node_launch_command(&node, "start raftd", output, sizeof(output)), 0);
+        NODE_WAIT(&node, node_is_ready(&node), 10000);
+        ck_assert_str_eq(client_do(client, "GET", "/kv/a", NULL, 0, NULL).body, "1");
+    }
+    client_free(client);
+    node_free(&node);
+}
+END_TEST
+
 static void expect_refusal(const struct node *node, const char *method, size_t body_bytes,
                            const char *reason)
 {
@@ -244,5 +278,5 @@ UNIT_MAIN("restart", test_hung_or_killed_raftd_is_504_with_the_outcome_unknown,
           test_restart_httpd_that_cannot_start_is_503,
           test_restart_a_request_that_meets_the_end_of_its_connection_is_answered,
           test_stopped_raftd_is_503_and_started_again_serves,
-          test_first_process_keeps_an_early_sigterm,
+          test_write_that_never_reached_raftd_is_503, test_first_process_keeps_an_early_sigterm,
           test_daemon_without_memory_says_so_and_is_started_again)

@@ -16,7 +16,7 @@ char url[64];
 struct sockaddr_in tcp_address;
 struct bus_server *server;
 struct bus_client *client;
-unsigned ups, downs, replied, timed_out, gone, requests, parted, refused;
+unsigned ups, downs, replied, timed_out, gone, not_sent, requests, parted, refused;
 uint64_t silence_ms_max;
 const struct tls *tls;
 void (*on_cast)(void *context, uint16_t type, struct wire_reader *body);
@@ -100,6 +100,7 @@ void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader
     replied += end == BUS_REPLIED;
     timed_out += end == BUS_TIMED_OUT;
     gone += end == BUS_PEER_GONE;
+    not_sent += end == BUS_NOT_SENT;
 }
 
 void start_server(uint64_t epoch)

@@ -26,7 +26,7 @@ extern void (*on_cast)(void *context, uint16_t type,
                        struct wire_reader *body); /* option of the next client */
 
 /* What has happened so far. */
-extern unsigned ups, downs, replied, timed_out, gone, requests, parted, refused;
+extern unsigned ups, downs, replied, timed_out, gone, not_sent, requests, parted, refused;
 extern char last_refusal[BUS_REFUSAL_BYTES_MAX];
 extern char last_reply[16];
 extern int last_dial_failure;

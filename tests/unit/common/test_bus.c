@@ -206,10 +206,14 @@ START_TEST(test_bus_reset_ends_calls_and_reconnects)
     bus_client_reset(client); /* has no effect before there is a connection */
     WAIT_FOR(ups == 1);
     ck_assert_int_eq(call(TYPE_SILENCE, "", 60000), 0);
+    WAIT_FOR(requests == 1);
+    ck_assert_int_eq(call(TYPE_SILENCE, "queued", 60000), 0);
     bus_client_reset(client);
-    WAIT_FOR(gone == 1 && downs == 1);
+    ck_assert_int_eq(call(TYPE_SILENCE, "discarded", 60000), 0);
+    WAIT_FOR(gone == 1 && not_sent == 2 && downs == 1);
     WAIT_FOR(ups == 2);
     WAIT_FOR(parted == 1);
+    ck_assert_uint_eq(requests, 1);
     ck_assert_int_eq(call(TYPE_ECHO, "again", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     finish();

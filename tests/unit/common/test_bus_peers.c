@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -133,6 +134,61 @@ START_TEST(test_bus_answers_sent_before_the_server_died_are_delivered)
 }
 END_TEST
 
+START_TEST(test_bus_call_after_the_server_died_is_not_sent)
+{
+    uint8_t frame[FRAME_HEADER_BYTES + 1];
+    start_loop();
+    int listener = raw_listen();
+    start_client();
+    for (unsigned round = 1; round <= 10; round++) {
+        int fd = raw_welcome(listener);
+        WAIT_FOR(ups == round);
+        ck_assert_int_eq(call(TYPE_ECHO, "?", 60000), 0);
+        WAIT_FOR(raw_receive(fd, frame, sizeof(frame)));
+        close(fd);
+        ck_assert_int_eq(call(TYPE_ECHO, "", 60000), 0);
+        bus_client_flush(client); /* this write fails */
+        ck_assert_int_eq(call(TYPE_ECHO, "", 60000), 0);
+        WAIT_FOR(downs == round);
+        ck_assert_uint_eq(gone, round);
+        ck_assert_uint_eq(not_sent, 2 * round);
+    }
+    close(listener);
+    finish();
+}
+END_TEST
+
+/* The calls exceed the socket's buffer, so the server dies in the middle of a write. */
+START_TEST(test_bus_call_that_arrived_is_never_reported_as_not_sent)
+{
+    enum { CALLS = 16, BODY_BYTES = 700000 };
+    static char text[BODY_BYTES + 1], sink[FRAME_HEADER_BYTES + BODY_BYTES];
+    memset(text, 'x', BODY_BYTES);
+    start_loop();
+    int listener = raw_listen();
+    start_client();
+    for (unsigned arrived = 0; arrived <= CALLS; arrived++) {
+        int fd = raw_welcome(listener);
+        WAIT_FOR(ups == arrived + 1);
+        gone = not_sent = 0;
+        for (unsigned i = 0; i < CALLS; i++)
+            ck_assert_int_eq(call(TYPE_ECHO, text, 60000), 0);
+        for (size_t left = arrived * sizeof(sink); left > 0;) {
+            ssize_t got;
+            WAIT_UNTIL((got = recv(fd, sink, MIN(left, sizeof(sink)), MSG_DONTWAIT)) > 0,
+                       loop_turn(loop, 1));
+            left -= (size_t)got;
+        }
+        close(fd);
+        WAIT_FOR(downs == arrived + 1);
+        ck_assert_uint_ge(gone, arrived);
+        ck_assert_uint_eq(gone + not_sent, CALLS);
+    }
+    close(listener);
+    finish();
+}
+END_TEST
+
 /* The server stops reading because its replies are unread. It must still notice that the client has
  * disconnected, and discard its calls. */
 START_TEST(test_bus_caller_that_disconnects_without_reading_is_noticed)
@@ -258,6 +314,8 @@ UNIT_MAIN("bus_peers", test_bus_damaged_frames_close_the_connection,
           test_bus_server_accepts_callers_after_others_vanished,
           test_bus_client_connects_after_servers_vanished,
           test_bus_answers_sent_before_the_server_died_are_delivered,
+          test_bus_call_after_the_server_died_is_not_sent,
+          test_bus_call_that_arrived_is_never_reported_as_not_sent,
           test_bus_caller_that_disconnects_without_reading_is_noticed,
           test_bus_closed_connection_uses_no_cpu_while_the_loop_is_busy,
           test_bus_small_frames_arrive_after_the_socket_was_full,
