@@ -87,6 +87,11 @@ uid_t user_of_node(void)
     return node.user;
 }
 
+uid_t user_of_writer(void)
+{
+    return owns_directory ? node.user : own.user;
+}
+
 const char *user_name(uid_t user)
 {
     static char number[16];

@@ -14,6 +14,8 @@ bool user_is_of_service(const struct config *config);
 /* Must be called first, in the data directory if that exists. `is_new`: no node was started in it. */
 void user_find(const struct config *config, bool has_directory, bool is_new);
 uid_t user_of_node(void);
+/* The owner of the data directory; this process's user if that is root, or there is no directory. */
+uid_t user_of_writer(void);
 /* The name, or the number if there is none. Valid until the next call. */
 const char *user_name(uid_t user);
 

@@ -111,6 +111,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         void (*shared)(const struct config *config); /* instead: other commands run it, too */
     } checks[] = {
         {"settings", check_settings},
+        {"config", .shared = files_check_data_path},
         {"config", .shared = files_check_configuration},
         {"data_dir", check_directory},
         {"store", check_store},

@@ -125,13 +125,19 @@ static bool is_accessible(const struct config *config, const struct named_file *
     return false;
 }
 
-void files_check_configuration(const struct config *config)
+void files_check_data_path(const struct config *config)
 {
-    const struct named_file file = {"--config", config->file, "configuration.md", PUBLIC};
     const struct named_file data = {"data_dir", config->data_dir, "install.md", DIRECTORY};
     user_become_node();
     if (data.path[0] == '/')
         (void)report_directory(config, &data);
+    user_return();
+}
+
+void files_check_configuration(const struct config *config)
+{
+    const struct named_file file = {"--config", config->file, "configuration.md", PUBLIC};
+    user_become_node();
     if (!file.path[0])
         finding_ok("there is no file");
     else if (is_accessible(config, &file))

@@ -4,6 +4,7 @@
 
 #include "common/config/config.h"
 
+void files_check_data_path(const struct config *config);
 void files_check_configuration(const struct config *config);
 void files_check_keys(const struct config *config);
 void files_check_certificate(const struct config *config);

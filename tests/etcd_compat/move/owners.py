@@ -13,14 +13,17 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 from support.lib.testing import run_tests
 from etcd_compat.move.command import MOVED, NODES_ARE_DOWN, UNCHANGED
 from etcd_compat.move.outcome import is_fenced
-from etcd_compat.move.stores import START, Stores
+from etcd_compat.move.stores import START, STOP, Stores
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 CLONE_NEWNS, USER = 0x20000, 4242
+SYSTEMCTL = "systemctl enable --now conuredb"
+WARNING = r"\[!\] data_dir +the service could not use the data.*\n.*Run as root: install -d"
 
 
 @unittest.skipUnless(shutil.which("etcd"), "etcd is not on the PATH")
@@ -32,6 +35,8 @@ class Owners(unittest.TestCase):
         self.programs = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in "launch", "admin", "storaged", "raftd", "httpd", "etcdd", "repl":
             shutil.copy(BUILD / f"conure-{name}", self.programs)
+        (self.programs / "systemctl").symlink_to(shutil.which("false"))
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.programs}:{os.environ['PATH']}"))
         self.stores = self.enterContext(Stores(self.programs, "--heartbeat-interval=20", "--election-timeout=200",
                                                has_standbys=True))
         self.nodes = self.stores.conure.nodes
@@ -61,28 +66,31 @@ class Owners(unittest.TestCase):
         self.assertEqual(command.finish(), code, command.output())
         return command.output()
 
-    def check_move(self, **hooks):
+    def refusal(self, *flags, **hooks):
+        return self.output(self.stores.move(*flags, **{"start": SYSTEMCTL, **hooks}), UNCHANGED)
+
+    def check_move(self, owner=USER, **hooks):
         self.output(self.stores.move("--yes", **hooks), MOVED)  # only root can stop this etcd
-        self.assertEqual({path.lstat().st_uid for node in self.nodes for path in node.data.rglob("*")}, {USER})
+        self.assertEqual({path.lstat().st_uid for node in self.nodes for path in node.data.rglob("*")}, {owner})
         self.assertEqual(self.stores.call(self.stores.conure, "Range", key=b"key").kvs[0].value, b"kept")
 
     def test_the_printed_commands_lead_to_a_move(self):
         self.assertIn("could not use the copy", self.output(self.stores.move("--dry-run"), 0))
         key = self.nodes[0].settings["cluster_key_file"]
         shutil.chown(key, "nobody")
-        self.assertIn("install -d -m 700 -o nobody", self.output(self.stores.move("--dry-run"), UNCHANGED))
+        self.assertIn("install -d -m 700 -o nobody", self.refusal("--dry-run"))
         os.chown(key, USER, USER)
         self.install_service()
         missing, of_root, of_another = self.nodes
         of_root.data.mkdir()
         of_another.data.mkdir()
         os.chown(of_another.data, USER + 1, USER + 1)
-        commands = re.findall(r"Run as root: (install .*)", self.output(self.stores.move("--yes"), UNCHANGED))
+        commands = re.findall(r"Run as root: (install .*)", self.refusal("--yes"))
         self.assertEqual(len(commands), 3)
         self.assertFalse(missing.data.exists())
         subprocess.run(" && ".join(commands), shell=True, check=True)
-        relative = self.stores.move("--dry-run", standby=f"CONURE_DATA_DIR=data {self.stores.standby}")
-        self.assertIn("absolute path", self.output(relative, UNCHANGED))
+        relative = self.refusal("--dry-run", standby=f"CONURE_DATA_DIR=data {self.stores.standby}")
+        self.assertIn("absolute path", relative)
         self.check_move()
 
     def test_what_the_user_cannot_do_fails_before_the_fence(self):
@@ -106,6 +114,44 @@ class Owners(unittest.TestCase):
     def test_a_hook_may_set_the_owner_itself(self):
         self.install_service()
         self.check_move(start=f"chown -R conuredb {self.nodes[0].folder}/{{name}} && {START}")
+
+    def test_a_script_may_prepare_the_start(self):
+        self.install_service()
+        script, closed = self.programs / "start.sh", self.programs / "closed"
+        closed.mkdir(0o700)
+        for node in self.nodes:
+            node.data = node.settings["data_dir"] = closed / node.name
+            node.settings["members_file"] = closed / f"{node.name}.members"
+            node.command()  # writes the configuration
+        script.write_text(f"printf '%s\\n' {' '.join(node.name for node in self.nodes)} > {closed}/$1.members && "
+                          f"chown conuredb {closed} && chown -R conuredb {closed}/$1* && touch $1.start")
+        self.check_move(start=f"sh {script} {{name}}")
+
+    def test_root_may_run_the_node_of_the_service(self):
+        self.install_service()
+        for node in self.nodes:
+            node.prefix = []
+        self.check_move(owner=0)
+
+    def test_only_a_start_that_must_fail_is_refused(self):
+        self.install_service()
+        override = self.programs / "etc/systemd/system/conuredb.service.d/override.conf"
+        override.parent.mkdir(parents=True)
+        override.write_text("[Unit]\nRequiresMountsFor=/srv\n")
+        for hooks in ({"stop": "touch /etc/etcd/moved && systemctl kill --signal KILL etcd"},
+                      {"stop": "mv etcd.yaml .. && cd /var/lib/etcd && { fuser -sk -KILL db; sync .; }"},
+                      {"start": "ssh {host} sudo /usr/bin/systemctl start conuredb.service"}):
+            self.assertIn("install -d", self.refusal("--dry-run", **hooks))
+        for stop, start in ((f"{STOP}; ./prepare", SYSTEMCTL), (STOP, f"./prepare && {SYSTEMCTL}"),
+                            (STOP, f"{SYSTEMCTL}-root")):
+            self.assertRegex(self.output(self.stores.move("--dry-run", stop=stop, start=start), 0), WARNING)
+        without_hooks = self.stores.run(self.programs / "conure-launch", "restore", "--dry-run", "--follow",
+                                        self.stores.etcd.urls[0], "--config", self.nodes[0].config)
+        self.assertRegex(self.output(without_hooks, 0), WARNING)
+        for path in override, override.parent.with_suffix(""):
+            path.write_text("[Service]\nUser=root\n")
+            self.assertRegex(self.output(self.stores.move("--dry-run", start=SYSTEMCTL), 0), WARNING)
+            path.unlink()
 
     def test_the_way_back(self):
         self.create_directories()

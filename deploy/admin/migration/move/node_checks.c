@@ -30,7 +30,7 @@ struct node {
     const struct move_plan *plan;
     const struct source_member *member;
     const char *urls;
-    bool hooks_set_owner; /* --stop or --start runs chown, so the present owner proves nothing */
+    bool is_standard; /* service.h */
     struct ports *etcd;
 };
 
@@ -93,44 +93,57 @@ static bool is_service_account(uid_t user)
                      !fnmatch("*/@(nologin|false)", entry->pw_shell, FNM_EXTMATCH));
 }
 
+/* Whether the rights of the node are known: from the unit, or because root has given data_dir to a user. */
+static bool is_start_known(const struct node *node)
+{
+    return node->is_standard || user_of_writer() != geteuid();
+}
+
+static void check_service(const struct config *config)
+{
+    const char *path = config->data_dir;
+    uid_t other = find_other_user(config, user_of_writer());
+    bool is_service = user_is_of_service(config) && getpwnam(INSTALLED_USER);
+    if (is_service && !fnmatch(RESTRICTED_PLACES, path, FNM_EXTMATCH))
+        finding_warning("the systemd unit cannot use %s, unless you have changed it" THEN
+                        "See deploy/docs/install.md#data-directory in the manual.",
+                        path);
+    if (is_service && path[0] != '/')
+        PROBLEM("the service would look for %s in another working directory" THEN
+                "Set data_dir to an absolute path.",
+                path);
+    else if (other && is_service_account(other))
+        PROBLEM("the service could not use the data, because %s is not a directory of its "
+                "user" RUN_AS_ROOT "install -d -m 700 -o %s %s",
+                path, user_name(other), finding_word(path));
+    else if (other)
+        finding_warning("the user %s, who owns the node's files, could not use the copy in %s" THEN
+                        "If the node runs as that user, first create the directory for it.",
+                        user_name(other), path);
+}
+
 /* Root writes the copy as the owner of data_dir, which proves that this user can reach and write it, and
  * run the programs. */
 static void check_owner(const struct node *node, bool exists)
 {
     const struct config *config = node->config;
     const char *path = config->data_dir;
-    uid_t writer = exists && owner_of(".") ? owner_of(".") : geteuid();
-    uid_t other = find_other_user(config, writer);
-    bool is_service = user_is_of_service(config) && getpwnam(INSTALLED_USER);
+    uid_t writer = user_of_writer();
     struct error error;
-    if (is_service && !fnmatch(RESTRICTED_PLACES, path, FNM_EXTMATCH))
-        finding_warning("the systemd unit cannot use %s, unless you have changed it" THEN
-                        "See deploy/docs/install.md#data-directory in the manual.",
-                        path);
     user_become_writer();
-    if (is_service && path[0] != '/')
-        PROBLEM("the service would look for %s in another working directory" THEN
-                "Set data_dir to an absolute path.",
-                path);
-    else if (other && is_service_account(other) && !node->hooks_set_owner)
-        PROBLEM("the service could not use the data, because %s is not a directory of its "
-                "user" RUN_AS_ROOT "install -d -m 700 -o %s %s",
-                path, user_name(other), finding_word(path));
-    else if (writer != geteuid())
+    if (writer != geteuid())
         PROBLEM("%s belongs to the user %s" THEN "Run this command as that user, or as root.", path,
                 user_name(writer));
     else if (access(".", W_OK) < 0)
         PROBLEM("the user %s cannot write %s", user_name(writer), path);
     else if (exists && owners_check_data(config, ".", writer, &error))
         PROBLEM("%s", error.text);
-    else if (other)
-        finding_warning("%s has no data, but the user %s, who owns the node's files, could not use "
-                        "the copy" THEN
-                        "If the node runs as that user, first create the directory for it.",
-                        path, user_name(other));
     else
         finding_ok("%s has no data", path);
     user_return();
+    if (!is_start_known(node))
+        findings_only_warn();
+    check_service(config);
 }
 
 /* Changes into the data directory, or into the one in which it will be created. */
@@ -174,10 +187,15 @@ static void check_space(const struct node *node)
                    needed / MIB);
 }
 
-static void check_members_file(const struct config *config)
+/* The copy needs neither of these, so a script may still provide them. */
+static void check_start_files(const struct node *node)
 {
+    const struct config *config = node->config;
     struct member_list list;
     struct error error;
+    if (!is_start_known(node))
+        findings_only_warn();
+    files_check_data_path(config);
     user_become_node();
     if (config->members_file[0] && members_file_read(config->members_file, &list, &error))
         PROBLEM("%s", error.text);
@@ -238,7 +256,7 @@ static void check_ports(const struct node *node)
     struct place_port ports[PLACE_PORTS_MAX];
     if (datadir_lock_owner("launch"))
         return; /* they are that node's, which check_data_dir has reported */
-    if (getxattr("/proc/self/exe", "security.capability", NULL, 0) < 0)
+    if (is_start_known(node) && getxattr("/proc/self/exe", "security.capability", NULL, 0) < 0)
         user_become_node(); /* ports below 1024 need root, or setcap */
     unsigned count = place_try_ports(node->config, ports);
     user_return();
@@ -279,7 +297,7 @@ static void fill_card(const struct config *config, struct dialog_card *card)
 }
 
 void node_checks_run(const struct config *config, const struct move_plan *plan,
-                     const struct source_member *member, const char *urls, bool hooks_set_owner,
+                     const struct source_member *member, const char *urls, bool is_standard,
                      struct ports *etcd, struct dialog_card *ret_card)
 {
     static const struct {
@@ -291,7 +309,7 @@ void node_checks_run(const struct config *config, const struct move_plan *plan,
         {"data_dir", check_data_dir},
         {"disk", check_space},
         {"config", .shared = files_check_configuration},
-        {"config", .shared = check_members_file},
+        {"config", check_start_files},
         {"key", .shared = files_check_keys},
         {"certificate", .shared = files_check_certificate},
         {"certificate", .shared = check_renewal},
@@ -300,7 +318,7 @@ void node_checks_run(const struct config *config, const struct move_plan *plan,
         {"ports", check_etcd_ports},
         {"ports", check_ports},
     };
-    const struct node node = {config, plan, member, urls, hooks_set_owner, etcd};
+    const struct node node = {config, plan, member, urls, is_standard, etcd};
     for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++) {
         findings_begin(table[i].name);
         if (table[i].shared)

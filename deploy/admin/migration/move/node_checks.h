@@ -4,7 +4,7 @@
 #include "deploy/admin/migration/move/dialog.h"
 
 /* Prints findings, and changes the working directory. `urls` are the lists of DIALOG_CHECK, whose ports
- * are added to `etcd`. */
+ * are added to `etcd`. `is_standard` is the result of service_is_standard. */
 void node_checks_run(const struct config *config, const struct move_plan *plan,
-                     const struct source_member *member, const char *urls, bool hooks_set_owner,
+                     const struct source_member *member, const char *urls, bool is_standard,
                      struct ports *etcd, struct dialog_card *ret_card);

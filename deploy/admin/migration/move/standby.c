@@ -13,6 +13,7 @@
 #include "deploy/admin/migration/move/node_checks.h"
 #include "deploy/admin/migration/move/reach.h"
 #include "deploy/admin/migration/move/record.h"
+#include "deploy/admin/migration/move/service.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/staging.h"
 
@@ -156,8 +157,8 @@ static int on_check(void)
     own.start = own.stop;
     own.start.flag = "--start";
     own.start.command = next_text(own.stop.command);
-    bool sets_owner = strstr(own.stop.command, "chown") || strstr(own.start.command, "chown");
-    node_checks_run(own.config, &own.plan, member, next_text(own.start.command), sets_owner,
+    bool is_standard = service_is_standard(own.stop.command, own.start.command);
+    node_checks_run(own.config, &own.plan, member, next_text(own.start.command), is_standard,
                     &own.etcd, &card);
     if (own.plan.has_standbys)
         reach_open(own.config);
