@@ -39,6 +39,11 @@ int raw_connect_raft(const struct node *node)
     return connect_to(node->raft_port, 1, 0);
 }
 
+int raw_connect_etcd(const struct node *node)
+{
+    return connect_to(node->etcd_port, 1, 0);
+}
+
 void raw_send(int fd, const char *text)
 {
     size_t length = strlen(text);

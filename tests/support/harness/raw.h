@@ -10,6 +10,8 @@
 int raw_connect(const struct node *node, int window_bytes);
 /* The same for the port for other nodes. */
 int raw_connect_raft(const struct node *node);
+/* The same for etcd's API. */
+int raw_connect_etcd(const struct node *node);
 /* Connects to the HTTP port from another address of this host, 127.0.0.`last`. */
 int raw_connect_from(const struct node *node, unsigned last, int window_bytes);
 /* Sends the whole text, or fails the test. */

@@ -6,6 +6,7 @@
 #include "tests/support/harness/raw.h"
 #include "tests/support/harness/usage.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -136,6 +137,33 @@ START_TEST(test_write_that_never_reached_raftd_is_503)
         NODE_WAIT(&node, node_is_ready(&node), 10000);
         ck_assert_str_eq(client_do(client, "GET", "/kv/a", NULL, 0, NULL).body, "1");
     }
+    client_free(client);
+    node_free(&node);
+}
+END_TEST
+
+/* etcdd closes the connection, so that the client fails over. An unknown outcome would get a response. */
+START_TEST(test_etcd_write_that_never_reached_raftd_fails_over)
+{
+    static const char put[] = "POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\n"
+                              "Content-Length: 14\r\n\r\n{\"key\":\"YQ==\"}";
+    struct node node;
+    char output[4096], response[512] = "";
+    node_new_with(&node, &(struct node_options){.has_etcd = true, .more = "etcd_processes: 1\n"});
+    node_start(&node);
+    struct client *client = client_new(node.etcd_url, 10000);
+    NODE_WAIT(&node, client_do(client, "GET", "/health", NULL, 0, NULL).status == 200, 10000);
+    pid_t etcdd = node_daemon_pid(&node, "etcdd");
+    int fd = raw_connect_etcd(&node);
+    raw_send(fd, put);
+    receive_status(fd, "200");
+    ck_assert_int_eq(kill(etcdd, SIGSTOP), 0);
+    ck_assert_int_eq(node_launch_command(&node, "stop raftd", output, sizeof(output)), 0);
+    raw_send(fd, put);
+    ck_assert_int_eq(kill(etcdd, SIGCONT), 0);
+    ssize_t got = recv(fd, response, sizeof(response) - 1, 0);
+    ck_assert_msg(got == 0 || (got < 0 && errno == ECONNRESET), "%zd: %s", got, response);
+    close(fd);
     client_free(client);
     node_free(&node);
 }
@@ -278,5 +306,7 @@ UNIT_MAIN("restart", test_hung_or_killed_raftd_is_504_with_the_outcome_unknown,
           test_restart_httpd_that_cannot_start_is_503,
           test_restart_a_request_that_meets_the_end_of_its_connection_is_answered,
           test_stopped_raftd_is_503_and_started_again_serves,
-          test_write_that_never_reached_raftd_is_503, test_first_process_keeps_an_early_sigterm,
+          test_write_that_never_reached_raftd_is_503,
+          test_etcd_write_that_never_reached_raftd_fails_over,
+          test_first_process_keeps_an_early_sigterm,
           test_daemon_without_memory_says_so_and_is_started_again)
