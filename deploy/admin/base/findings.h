@@ -13,8 +13,8 @@
 
 /* Names the check to which the following findings belong. */
 void findings_begin(const char *check_name);
-/* Until the next check begins, problems are printed as warnings, and not counted. */
-void findings_only_warn(void);
+/* Until the next check begins, problems are printed as warnings with this further line, and not counted. */
+void findings_only_warn(const char *line);
 /* The number of problems so far, in all checks. */
 unsigned findings_problems(void);
 

@@ -56,7 +56,7 @@ bool user_is_of_service(const struct config *config)
             places_is_of_service(config->file));
 }
 
-void user_find(const struct config *config, bool has_directory, bool is_new)
+void user_find(const struct config *config, bool has_directory, bool is_new, bool expects_unit)
 {
     struct stat status = {.st_uid = geteuid(), .st_gid = getegid()};
     own = (struct identity){.user = geteuid(), .group = getegid()};
@@ -67,7 +67,9 @@ void user_find(const struct config *config, bool has_directory, bool is_new)
         (void)stat(DATADIR_RUN_PATH, &status);
     owns_directory = has_directory && status.st_uid != 0;
     bool is_unknown = is_new && status.st_uid == 0;
-    bool is_installed = user_is_of_service(config) || !strcmp(config->data_dir, INSTALLED_DATA_DIR);
+    bool is_installed = config->naming == NAMED_INSTALLED ||
+                        (expects_unit && user_is_of_service(config)) ||
+                        !strcmp(config->data_dir, INSTALLED_DATA_DIR);
     const struct passwd *entry = is_unknown && is_installed
                                      ? getpwnam(INSTALLED_USER)
                                      : getpwuid(is_unknown ? own.user : status.st_uid);

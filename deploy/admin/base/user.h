@@ -11,8 +11,9 @@
 
 /* Whether this is the configuration of the installed service. */
 bool user_is_of_service(const struct config *config);
-/* Must be called first, in the data directory if that exists. `is_new`: no node was started in it. */
-void user_find(const struct config *config, bool has_directory, bool is_new);
+/* Must be called first, in the data directory if that exists. `is_new`: no node was started in it.
+ * `expects_unit`: a new node whose configuration is in the service's folder will run as that service. */
+void user_find(const struct config *config, bool has_directory, bool is_new, bool expects_unit);
 uid_t user_of_node(void);
 /* The owner of the data directory; this process's user if that is root, or there is no directory. */
 uid_t user_of_writer(void);

@@ -22,8 +22,9 @@ from etcd_compat.move.stores import START, STOP, Stores
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 CLONE_NEWNS, USER = 0x20000, 4242
+UNIT = pathlib.Path(__file__).parents[3] / "deploy/conuredb.service.in"
 SYSTEMCTL = "systemctl enable --now conuredb"
-WARNING = r"\[!\] data_dir +the service could not use the data.*\n.*Run as root: install -d"
+WARNING = r"\[!\] data_dir +the service could not use the data.*\n.*Run as root: install -d.*\n +Unless"
 
 
 @unittest.skipUnless(shutil.which("etcd"), "etcd is not on the PATH")
@@ -54,6 +55,10 @@ class Owners(unittest.TestCase):
         shutil.copy("/etc/ld.so.cache", etc)
         (etc / "passwd").write_text(f"root:x:0:0::/:/bin/sh\nconuredb:x:{USER}:{USER}::/:/bin/false\n")
         (etc / "conuredb").symlink_to(self.nodes[0].folder)
+        self.unit = etc / "systemd/system/conuredb.service"
+        self.unit.parent.mkdir(parents=True)
+        self.unit.write_text(UNIT.read_text().replace("@bindir@", "/opt/conuredb/bin")
+                             .replace("@sysconfdir@", "/opt/conuredb/etc"))
         subprocess.run(["mount", "--bind", etc, "/etc"], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", "/etc"], check=True)
 
@@ -131,27 +136,32 @@ class Owners(unittest.TestCase):
         self.install_service()
         for node in self.nodes:
             node.prefix = []
+            os.chown(node.settings["cluster_key_file"], 0, 0)
+        self.assertIn("the user of the node cannot read it", self.refusal("--dry-run"))
         self.check_move(owner=0)
 
     def test_only_a_start_that_must_fail_is_refused(self):
         self.install_service()
-        override = self.programs / "etc/systemd/system/conuredb.service.d/override.conf"
-        override.parent.mkdir(parents=True)
-        override.write_text("[Unit]\nRequiresMountsFor=/srv\n")
+        override = self.unit.parent / "conuredb.service.d/override.conf"
+        override.parent.mkdir()
+        override.write_text("[Unit]\nRequiresMountsFor=/srv\n[Service]\n# WorkingDirectory=/srv\nLimitNOFILE=9999\n")
         for hooks in ({"stop": "touch /etc/etcd/moved && systemctl kill --signal KILL etcd"},
                       {"stop": "mv etcd.yaml .. && cd /var/lib/etcd && { fuser -sk -KILL db; sync .; }"},
+                      {"start": f"systemctl  daemon-reload &&{' ' * 5000}{SYSTEMCTL};\n"},
                       {"start": "ssh {host} sudo /usr/bin/systemctl start conuredb.service"}):
             self.assertIn("install -d", self.refusal("--dry-run", **hooks))
         for stop, start in ((f"{STOP}; ./prepare", SYSTEMCTL), (STOP, f"./prepare && {SYSTEMCTL}"),
-                            (STOP, f"{SYSTEMCTL}-root")):
+                            (STOP, f"{SYSTEMCTL}-root"), (f"{STOP}; mv root.conf conuredb.service.d", SYSTEMCTL)):
             self.assertRegex(self.output(self.stores.move("--dry-run", stop=stop, start=start), 0), WARNING)
         without_hooks = self.stores.run(self.programs / "conure-launch", "restore", "--dry-run", "--follow",
                                         self.stores.etcd.urls[0], "--config", self.nodes[0].config)
         self.assertRegex(self.output(without_hooks, 0), WARNING)
-        for path in override, override.parent.with_suffix(""):
-            path.write_text("[Service]\nUser=root\n")
+        for path, text in ((override, "[Service]\r\n User = root\r\n"), (override, "[Unit]\nRequires=prepare.service"),
+                           (self.unit, self.unit.read_text().replace("\nUser=conuredb", ""))):
+            path.write_text(text)
             self.assertRegex(self.output(self.stores.move("--dry-run", start=SYSTEMCTL), 0), WARNING)
             path.unlink()
+        self.assertIn("install -d", self.refusal("--dry-run"))  # the package has no unit in /etc
 
     def test_the_way_back(self):
         self.create_directories()

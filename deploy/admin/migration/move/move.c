@@ -380,7 +380,7 @@ static int lock(struct move *move)
                          "the configuration of its node",
                          move->config->data_dir);
     code = datadir_visit(move->config->data_dir, &move->error);
-    user_find(move->config, !code, false);
+    user_find(move->config, !code, false, false);
     user_become_writer();
     code = code ? code : datadir_lock("move", LAUNCH_LOCK_WAIT_MS, &lock_fd, &move->error);
     user_return();

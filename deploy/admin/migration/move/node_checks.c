@@ -23,6 +23,8 @@
 
 #define MIB (1u << 20)
 #define RESTRICTED_PLACES "/@(home|root|run/user|usr|boot|etc|tmp|var/tmp)/*" /* by the unit */
+#define UNLESS_CORRECTED                                                                           \
+    "Unless your --start or your unit corrects this, the node will be down when etcd has stopped."
 #define PROBLEM(...) finding_problem("move.md", __VA_ARGS__)
 
 struct node {
@@ -142,7 +144,7 @@ static void check_owner(const struct node *node, bool exists)
         finding_ok("%s has no data", path);
     user_return();
     if (!is_start_known(node))
-        findings_only_warn();
+        findings_only_warn(UNLESS_CORRECTED);
     check_service(config);
 }
 
@@ -153,7 +155,7 @@ static void check_data_dir(const struct node *node)
     struct error error;
     int code = datadir_visit(data_dir, &error);
     bool exists = !code;
-    user_find(node->config, exists, true);
+    user_find(node->config, exists, true, node->is_standard);
     if (code == -ENOENT)
         code = place_enter_parent(data_dir, &error);
     code = code ? code : elsewhere_check_mount(node->config, &error);
@@ -194,7 +196,7 @@ static void check_start_files(const struct node *node)
     struct member_list list;
     struct error error;
     if (!is_start_known(node))
-        findings_only_warn();
+        findings_only_warn(UNLESS_CORRECTED);
     files_check_data_path(config);
     user_become_node();
     if (config->members_file[0] && members_file_read(config->members_file, &list, &error))

@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/move/service.h"
 
 #include "common/buffer.h"
+#include "deploy/admin/base/user.h"
 
 #include <fnmatch.h>
 #include <glob.h>
@@ -8,54 +9,88 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Patterns for the text between two SEPARATORS. */
-#define SEPARATORS ";&|(`\n"
-#define PREFIX "*([ {}])?(ssh {host} )?(sudo )?(?(/usr)/bin/)"
-#define STARTS_UNIT "systemctl @(start|restart|enable --now|--now enable) conuredb?(.service)*( )"
+/* Patterns for one command of a hook. `host` is {host}. */
+#define COMMAND(names) "?(?(ssh host )?(sudo )?(?(/usr)/bin/)@(systemctl daemon-reload|" names "))"
+#define STARTS_UNIT "systemctl @(start|restart|enable|enable --now) conuredb?(.service)"
 #define STOPS_ETCD                                                                                 \
     "@(systemctl @(stop|kill|disable|mask)|kill|pkill|fuser|cat|cd|mv|touch|sync)?( *)"
 
-#define UNIT_OVERRIDES                                                                             \
-    "{/{etc,run}/systemd/system/conuredb.service,"                                                 \
-    "/{etc,run,usr/lib,usr/local/lib}/systemd/system/conuredb.service.d/*.conf}"
+/* The archive installs the unit where an operator's replacement of the package's unit would be. */
+#define UNIT_FILES "/{etc,run}/systemd/system/conuredb.service"
+#define DROP_INS                                                                                   \
+    "/{etc,run,usr/lib,usr/local/lib}/systemd/system{,.control}/"                                  \
+    "conuredb.service.{d/*.conf,requires/*,wants/*}"
+/* Lines that can give the node other rights or files, and those of them in deploy/conuredb.service.in. */
+#define DECISIVE_LINES                                                                             \
+    "@(User|Group|SupplementaryGroups|DynamicUser|AmbientCapabilities|*Directory|Bind*|"           \
+    "Environment*|ExecStart*|ExecCondition|Requires|Wants)?( )=*"
+#define USER_LINE "User=" INSTALLED_USER
+#define STANDARD_LINES                                                                             \
+    "@(" USER_LINE "|StateDirectory=conuredb|AmbientCapabilities=|Wants=network-online.target|"    \
+    "ExecStart=/*/conure-launch --config /*/conuredb/conuredb.yaml)"
+
+static bool matches(const char *pattern, const char *text)
+{
+    return !fnmatch(pattern, text, FNM_EXTMATCH);
+}
+
+/* Leaves the words of the text without braces, and one space between them. */
+static const char *normalize(char *text)
+{
+    char *end = text, *rest = NULL;
+    static const char gaps[] = " \t\r\n{}";
+    for (char *word = strtok_r(text, gaps, &rest); word; word = strtok_r(NULL, gaps, &rest)) {
+        if (end > text)
+            *end++ = ' ';
+        while (*word)
+            *end++ = *word++;
+    }
+    *end = '\0';
+    return text;
+}
 
 static bool has_only(const char *hook, const char *pattern)
 {
     char *copy = memory_copy_string(hook), *rest = copy;
-    bool matches = true;
-    while (matches && rest)
-        matches = !fnmatch(pattern, strsep(&rest, SEPARATORS), FNM_EXTMATCH);
+    bool is_known = true;
+    while (is_known && rest)
+        is_known = matches(pattern, normalize(strsep(&rest, ";&|(`\n")));
     free(copy);
-    return matches;
+    return is_known;
 }
 
-/* The other sections only say when the unit starts, as RequiresMountsFor does. */
-static bool may_change_service(const char *path)
+/* `needs_user`: it is a whole unit, which would otherwise run as root. */
+static bool is_standard_file(const char *path, bool needs_user)
 {
-    char line[256];
+    char text[256];
     FILE *file = fopen(path, "re");
     if (!file)
-        return true;
-    bool is_found = false;
-    while (!is_found && fgets(line, sizeof(line), file))
-        is_found = strstr(line, "[Service]") != NULL;
+        return false;
+    bool is_standard = true;
+    while (is_standard && fgets(text, sizeof(text), file)) {
+        const char *line = normalize(text);
+        needs_user = needs_user && strcmp(line, USER_LINE) != 0;
+        is_standard =
+            line[0] == '#' || !matches(DECISIVE_LINES, line) || matches(STANDARD_LINES, line);
+    }
     (void)fclose(file);
-    return is_found;
+    return is_standard && !needs_user;
 }
 
-static bool is_unit_changed(void)
+static bool are_standard_files(const char *pattern, bool needs_user)
 {
     glob_t files = {0};
-    bool is_changed = false;
-    (void)glob(UNIT_OVERRIDES, GLOB_BRACE, NULL, &files);
-    for (size_t i = 0; i < files.gl_pathc; i++)
-        is_changed = is_changed || may_change_service(files.gl_pathv[i]);
+    bool is_standard = true;
+    (void)glob(pattern, GLOB_BRACE, NULL, &files);
+    for (size_t i = 0; is_standard && i < files.gl_pathc; i++)
+        is_standard = is_standard_file(files.gl_pathv[i], needs_user);
     globfree(&files);
-    return is_changed;
+    return is_standard;
 }
 
 bool service_is_standard(const char *stop, const char *start)
 {
-    return has_only(stop, PREFIX "?(" STOPS_ETCD ")") && has_only(start, PREFIX STARTS_UNIT) &&
-           !is_unit_changed();
+    return !strstr(stop, "conuredb") && has_only(stop, COMMAND(STOPS_ETCD)) &&
+           strstr(start, "conuredb") && has_only(start, COMMAND(STARTS_UNIT)) &&
+           are_standard_files(UNIT_FILES, true) && are_standard_files(DROP_INS, false);
 }

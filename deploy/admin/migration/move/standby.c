@@ -336,7 +336,7 @@ static int on_gone(void)
 
 static int on_ready(void)
 {
-    user_find(own.config, true, false);
+    user_find(own.config, true, false, false);
     struct fetched answer = fetch(own.config, (struct fetch_call){.path = "/readyz"});
     fetched_free(&answer);
     (void)hook_is_running(&own.start);
