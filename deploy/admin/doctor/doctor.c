@@ -99,7 +99,7 @@ static int enter(struct doctor *doctor, struct error *error)
         return error_set(error, -EINVAL,
                          "%s is not the data directory of a node: it has other files",
                          config->data_dir);
-    user_find(config, !code, doctor->is_new, true);
+    user_find(config, !code, doctor->is_new, false);
     return code == -ENOENT ? place_enter_parent(config->data_dir, error) : code;
 }
 

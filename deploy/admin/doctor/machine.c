@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +43,11 @@ void check_directory(struct doctor *doctor)
     if (doctor->is_new) {
         finding_ok("%s: it contains no data yet, and is checked for the user %s", path,
                    user_name(user));
+        if (user == 0 && user_is_of_service(doctor->config) && getpwnam(INSTALLED_USER))
+            finding_warning("the service could not use %s. Unless root runs the node, create it "
+                            "for the service, and check again" RUN_AS_ROOT
+                            "install -d -m 700 -o " INSTALLED_USER " %s",
+                            path, finding_word(path));
         return;
     }
     pid_t pid = datadir_lock_owner("launch");

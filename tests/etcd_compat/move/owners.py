@@ -140,6 +140,20 @@ class Owners(unittest.TestCase):
         self.assertIn("the user of the node cannot read it", self.refusal("--dry-run"))
         self.check_move(owner=0)
 
+    def test_the_doctor_accepts_root_as_the_user_of_a_new_node(self):
+        self.install_service()
+        node = self.nodes[0]
+        os.chown(node.settings["cluster_key_file"], 0, 0)
+
+        def doctor():
+            command = self.stores.run(self.programs / "conure-launch", "doctor", "--config", node.config, "--seeds=")
+            command.finish()  # etcd has the ports, which is a problem of its own
+            return command.output()
+        output = doctor()
+        self.assertNotRegex(output, r"\[-\] (config|data_dir|key)|cannot write")
+        subprocess.run(re.search(r"\[!\] data_dir.*\n +Run as root: (.*)", output)[1], shell=True, check=True)
+        self.assertRegex(doctor(), r"\[-\] key .* the user of the node cannot read it")
+
     def test_only_a_start_that_must_fail_is_refused(self):
         self.install_service()
         override = self.unit.parent / "conuredb.service.d/override.conf"
