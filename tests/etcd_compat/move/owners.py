@@ -158,7 +158,8 @@ class Owners(unittest.TestCase):
         self.install_service()
         override = self.unit.parent / "conuredb.service.d/override.conf"
         override.parent.mkdir()
-        override.write_text("[Unit]\nRequiresMountsFor=/srv\n[Service]\n# WorkingDirectory=/srv\nLimitNOFILE=9999\n")
+        override.write_text("[Unit]\nRequiresMountsFor=/srv\n[Service]\nLimitNOFILE=9999\n"
+                            f"#{' ' * 1000}WorkingDirectory=/srv\n")
         for hooks in ({"stop": "touch /etc/etcd/moved && systemctl kill --signal KILL etcd"},
                       {"stop": "mv etcd.yaml .. && cd /var/lib/etcd && { fuser -sk -KILL db; sync .; }"},
                       {"start": f"systemctl  daemon-reload &&{' ' * 5000}{SYSTEMCTL};\n"},

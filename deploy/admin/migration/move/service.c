@@ -62,17 +62,19 @@ static bool has_only(const char *hook, const char *pattern)
 /* `needs_user`: it is a whole unit, which would otherwise run as root. */
 static bool is_standard_file(const char *path, bool needs_user)
 {
-    char text[256];
+    char *text = NULL;
+    size_t capacity = 0;
     FILE *file = fopen(path, "re");
     if (!file)
         return false;
     bool is_standard = true;
-    while (is_standard && fgets(text, sizeof(text), file)) {
+    while (is_standard && getline(&text, &capacity, file) > 0) {
         const char *line = normalize(text);
         needs_user = needs_user && strcmp(line, USER_LINE) != 0;
         is_standard =
             line[0] == '#' || !matches(DECISIVE_LINES, line) || matches(STANDARD_LINES, line);
     }
+    free(text);
     (void)fclose(file);
     return is_standard && !needs_user;
 }
