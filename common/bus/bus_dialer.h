@@ -1,4 +1,5 @@
-/* Frees the dialers of cancelled attempts to connect. Private to bus_*.c.
+/* Works around two races in nng's TCP dialer: it may report success too early (see getsockopt in
+ * bus_dialer.c), and it cannot be freed safely after a cancelled attempt. Private to bus_*.c.
  *
  * A TCP dialer contains two aios, which nng's resolver and poll threads complete. In nng 1.8 to
  * 1.11, nng_stream_dialer_free does not wait for a thread that is just doing so (nanomsg/nng#2208),
