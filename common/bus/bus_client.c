@@ -216,6 +216,7 @@ static void client_greet(void *context)
 static void client_on_hello_answered(struct bus_client *client)
 {
     client->is_hello_answered = true;
+    client->dial_code = 0;
     client_greet_later(client, GREETING_RETRY_MS);
 }
 
@@ -483,8 +484,7 @@ static void client_on_end(void *context, int damage)
 {
     struct bus_client *client = context;
     uint64_t sent_position = bus_stream_sent_position(client->stream);
-    if (client_was_rejected(client, damage))
-        client->dial_code = -EKEYREJECTED;
+    client->dial_code = client_was_rejected(client, damage) ? -EKEYREJECTED : 0;
     bus_stream_free(client->stream);
     client->stream = NULL;
     if (client->state >= CLIENT_UP)
@@ -542,7 +542,8 @@ static void client_on_dialled(struct bus_client *client)
     loop_timer_cancel(client->options.loop, &client->dial_timer);
     client_end_attempt(client, false);
     if (connection) {
-        client->dial_code = 0;
+        if (client->dial_code != -EKEYREJECTED) /* only the handshake can disprove it */
+            client->dial_code = 0;
         client_on_connected(client, connection);
         return;
     }

@@ -127,6 +127,7 @@ static int begin_pending_attempt(void)
     WAIT_FOR(poll(&backlog, 1, 0) == 1);
     close(queued);
     clock_stop_after_ms(0);
+    loop_turn(loop, 0); /* the client's timers begin at the loop's time */
     is_connect_preempted = true;
     start_client();
     WAIT_FOR(preempted_connects == 1);

@@ -2,6 +2,7 @@
 #include "tests/unit/common/bus_fixture.h"
 
 #include "common/bus/tls.h"
+#include "tests/unit/injected_clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -344,6 +345,41 @@ START_TEST(test_bus_tls_removed_key_ends_connections)
     WAIT_FOR(downs == 1 && bus_client_dial_code(client) == -EKEYREJECTED);
     client_keys = keys_of(2, 0);
     WAIT_FOR(ups == 2);
+    ck_assert_int_eq(bus_client_dial_code(client), 0);
+    finish();
+}
+END_TEST
+
+/* Returns the client's next connection, once its handshake has begun. */
+static int accept_handshake(int listener)
+{
+    uint8_t first;
+    int fd = -1;
+    WAIT_FOR((fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0);
+    WAIT_FOR(raw_receive(fd, &first, 1));
+    return fd;
+}
+
+START_TEST(test_bus_tls_rejection_holds_until_the_next_result)
+{
+    start_tcp_loop();
+    int listener = tcp_listen();
+    client_keys = keys_of(1, 0);
+    ck_assert_int_eq(tls_open(&client_tls, &client_keys, NULL), 0);
+    tls = &client_tls;
+    clock_stop_after_ms(0);
+    loop_turn(loop, 0); /* the client's timers begin at the loop's time */
+    start_client();
+    close(accept_handshake(listener));
+    WAIT_FOR(bus_client_dial_code(client) == -EKEYREJECTED);
+    clock_advance_us(1000ull * LIMIT_RECONNECT_TCP_MS_MAX);
+    int silent = accept_handshake(listener);
+    ck_assert_int_eq(bus_client_dial_code(client), -EKEYREJECTED);
+    clock_advance_us(1000ull * LIMIT_DIAL_TCP_MS_MAX);
+    WAIT_FOR(bus_client_dial_code(client) == 0);
+    clock_resume();
+    close(silent);
+    close(listener);
     finish();
 }
 END_TEST
@@ -353,4 +389,5 @@ UNIT_MAIN("bus_tls", test_bus_tls_carries_calls, test_bus_tls_accepts_every_key_
           test_bus_tls_carries_many_small_frames, test_bus_tls_vanished_server_ends_calls,
           test_bus_tls_reads_on_when_the_session_keys_change,
           test_bus_tls_strangers_are_disconnected, test_bus_tls_key_changes_without_losing_calls,
-          test_bus_tls_removed_key_ends_connections)
+          test_bus_tls_removed_key_ends_connections,
+          test_bus_tls_rejection_holds_until_the_next_result)
