@@ -247,7 +247,8 @@ void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier 
 
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index)
 {
-    health_on_diverged(&raftd->health, from, index);
+    (void)from;
+    health_on_diverged(&raftd->health, index);
 }
 
 /* ---- feed ---- */

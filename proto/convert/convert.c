@@ -8,8 +8,6 @@
 #include "proto/status/nodes.h"
 #include "proto/status/status.h"
 
-#include <string.h>
-
 /* Only local reads and status, which are neither stored nor forwarded to another node. */
 static const struct format *const extensible[PROTO_NUMBERS_END] = {
     [PROTO_READ] = &read_format,
@@ -46,31 +44,10 @@ static void convert(uint16_t type, struct wire_reader *body, uint16_t from, uint
         code ? (struct wire_reader){.failed = true} : wire_reader_of(space->bytes, space->length);
 }
 
-/* Release 0.6 has one ailment instead of the conditions, and drains all clients for it. `body` is in `space`. */
-static void add_conditions(struct wire_reader *body, struct buffer *space)
-{
-    struct availability_reply reply;
-    if (availability_ok_decode(body, &reply))
-        return;
-    const char *code = reply.state.reason.code;
-    uint32_t left =
-        IS(storaged_hangs) | IS(data_lost) | IS(disk_full) | IS(disk_slow) | IS(lagging);
-    for (const struct condition *each; (each = conditions_first(left)); left &= ~each->bit)
-        reply.conditions |= condition_if(!strcmp(each->code, reply.ailment.code), each->bit);
-    reply.conditions |=
-        condition_if(reply.state.kind == AVAILABILITY_MEMBER && code[0], IS(no_leader)) |
-        condition_if(!strcmp(code, reason_repairing) || !strcmp(code, reason_repairs_stopped),
-                     IS(repairing));
-    availability_ok_encode(space, &reply);
-    *body = wire_reader_of(space->bytes, space->length);
-}
-
 /* The handshake refuses releases that are even older. */
 static uint16_t from_previous(uint16_t type, struct wire_reader *body, struct buffer *space)
 {
     convert(type, body, MESSAGES_VERSION_MIN, MESSAGES_VERSION, space);
-    if (type == PROTO_AVAILABILITY_OK)
-        add_conditions(body, space);
     return type;
 }
 

@@ -120,16 +120,13 @@ uint32_t peer_entries_count(const struct buffer *entries)
 
 /* ---- the others ---- */
 
-#define STATE_MEMBERS                                                                              \
-    MEMBER(peer_state, health), MEMBER_UP_TO(peer_state, applied_index, LIMIT_RAFT_NUMBER_MAX),    \
-        MEMBER(peer_state, hash), MEMBER_UP_TO(peer_state, mark_index, LIMIT_RAFT_NUMBER_MAX),     \
-        MEMBER(peer_state, mark_hash)
-
-const struct format peer_state_format = {sizeof(struct peer_state), MEMBERS(STATE_MEMBERS)};
-
 const struct format peer_report_format = {
     sizeof(struct peer_state),
-    MEMBERS(STATE_MEMBERS, MEMBER(peer_state, conditions), MEMBER(peer_state, sync_ms))};
+    MEMBERS(MEMBER(peer_state, health),
+            MEMBER_UP_TO(peer_state, applied_index, LIMIT_RAFT_NUMBER_MAX),
+            MEMBER(peer_state, hash), MEMBER_UP_TO(peer_state, mark_index, LIMIT_RAFT_NUMBER_MAX),
+            MEMBER(peer_state, mark_hash), MEMBER(peer_state, conditions),
+            MEMBER(peer_state, sync_ms))};
 
 const struct format peer_diverged_format = {sizeof(uint64_t),
                                             MEMBERS(NUMBER_UP_TO(LIMIT_RAFT_NUMBER_MAX))};

@@ -3,7 +3,7 @@
  * HELLO and WELCOME begin each connection. A leader sends INVITE to a node that shall join its
  * cluster. RAFT has any number of messages of the core, and ENTRIES one with its entries.
  * FORWARD is a call of httpd for the leader; the reply is that to the call. PING and PONG are
- * empty. RAFT, ENTRIES, STATE, REPORT, DIVERGED, REMOVED, MOVED, CLOCK and ETCD_PORT have no reply. */
+ * empty. RAFT, ENTRIES, REPORT, DIVERGED, REMOVED, MOVED, CLOCK and ETCD_PORT have no reply. */
 #pragma once
 
 #include "common/buffer.h"
@@ -79,12 +79,9 @@ struct peer_state {
     uint8_t hash[16];    /* of the state at the applied index */
     uint64_t mark_index; /* a recent one; either index may be 0 */
     uint8_t mark_hash[16];
-    /* Only in REPORT. A member before PEER_REPORT_SINCE sends and gets STATE. */
     uint32_t conditions; /* proto/status/conditions.h */
     uint64_t sync_ms;    /* of its log, at present */
 };
-#define PEER_REPORT_SINCE 10u
-MESSAGE_FORMAT(peer_state, peer_state)
 MESSAGE_FORMAT(peer_report, peer_state)
 NUMBER_FORMAT(peer_diverged) /* at this index, the state of the addressee is wrong */
 

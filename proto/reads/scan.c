@@ -44,7 +44,7 @@ const struct format scan_open_format = {
             MEMBER_UP_TO(scan_open, usage.rows_max, LIMIT_USAGE_ROWS_MAX),
             MEMBER(scan_open, usage.is_growth),
             BLOB(scan_open, usage.prefixes, 0, SCAN_PREFIXES_BYTES_MAX),
-            MEMBER(scan_open, shows_compacted), MEMBER(scan_open, usage.with_colons), SINCE(10),
+            MEMBER(scan_open, shows_compacted), MEMBER(scan_open, usage.with_colons),
             MEMBER(scan_open, usage.keeps_folders)),
     .is_valid = open_is_valid};
 

@@ -20,7 +20,7 @@ const struct format availability_ok_format = {
             MEMBER(availability_reply, state.reason.code),
             MEMBER(availability_reply, state.has_doubt), MEMBER(availability_reply, ailment.code),
             MEMBER(availability_reply, ailment.text),
-            MEMBER_UP_TO(availability_reply, others, OTHERS_MAY_SERVE), SINCE(10),
+            MEMBER_UP_TO(availability_reply, others, OTHERS_MAY_SERVE),
             MEMBER(availability_reply, conditions)),
     .is_valid = reply_is_valid};
 

@@ -61,7 +61,7 @@ struct availability_reply {
     struct availability_proofs proofs;
     uint8_t others;        /* enum availability_others */
     uint32_t conditions;   /* those that raftd has found */
-    struct reason ailment; /* what release 0.6 has instead (convert.c) */
+    struct reason ailment; /* not used; the released format has it */
 };
 MESSAGE_FORMAT(availability_ok, availability_reply)
 

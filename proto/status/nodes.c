@@ -37,6 +37,6 @@ const struct format nodes_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT6
 
 const struct format nodes_ok_format = {sizeof(struct nodes_head),
                                        MEMBERS(MEMBER(nodes_head, time_ms),
-                                               BLOB(nodes_head, status, 0, 65536), SINCE(10),
+                                               BLOB(nodes_head, status, 0, 65536),
                                                NUMBERS(nodes_head, conditions)),
                                        .record = &node_sample_format};

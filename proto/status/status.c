@@ -31,7 +31,7 @@ const struct format store_status_format = {
             PROCESS(store_status), MEMBER(store_status, free_bytes),
             MEMBER(store_status, quota.bytes), MEMBER(store_status, quota.used_bytes),
             MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks),
-            MEMBER(store_status, oldest_ms), SINCE(10), MEMBER(store_status, history.kept_bytes))};
+            MEMBER(store_status, oldest_ms), MEMBER(store_status, history.kept_bytes))};
 
 /* ---- raftd ---- */
 

@@ -85,7 +85,7 @@ static void measure_others(struct health *health)
     health->quorum_sync_ms = UINT64_MAX - (voters ? quorum_index(speeds, voters) : 0);
 }
 
-/* A member finds no verdict itself if it is of release 0.6, or does not hear a whole quorum. */
+/* A member finds no verdict itself if it does not hear a whole quorum. */
 void health_on_report(struct health *health, uint64_t from, const struct peer_state *state)
 {
     reports_add(&health->reports, consensus_membership(health->consensus), from, state,
@@ -104,12 +104,10 @@ void health_on_report(struct health *health, uint64_t from, const struct peer_st
 
 /* ---- the state of this member ---- */
 
-/* A leader of release 0.6 blames every member that differs from itself. */
-void health_on_diverged(struct health *health, uint64_t from, uint64_t index)
+void health_on_diverged(struct health *health, uint64_t index)
 {
-    if (peers_version(health->peers, from) >= PEER_REPORT_SINCE)
-        reports_add_verdict(&health->reports, consensus_membership(health->consensus),
-                            self_of(health), index);
+    reports_add_verdict(&health->reports, consensus_membership(health->consensus), self_of(health),
+                        index);
 }
 
 /* Busy members never report at the same applied index. So each also reports the index with the most

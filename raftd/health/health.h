@@ -46,7 +46,7 @@ void health_flush(struct health *health, uint32_t found, bool has_caught_up);
 void health_on_applied(struct health *health, const struct peer_state *state);
 void health_on_report(struct health *health, uint64_t from, const struct peer_state *state);
 /* Another member has found that the state of this one differs. */
-void health_on_diverged(struct health *health, uint64_t from, uint64_t index);
+void health_on_diverged(struct health *health, uint64_t index);
 /* The leader has another entry where this node has a committed one, so a quorum has lost data. */
 void health_on_contradiction(struct health *health, uint64_t index, uint64_t own_term,
                              uint64_t leader_term);

@@ -273,8 +273,7 @@ static int on_ping(struct peers *peers, uint64_t from, struct bus_request *reque
 static int on_state(struct peers *peers, uint64_t from, struct bus_request *request)
 {
     struct peer_state state = {0};
-    int code = (request->type == PROTO_REPORT ? peer_report_decode
-                                              : peer_state_decode)(&request->body, &state);
+    int code = peer_report_decode(&request->body, &state);
     if (!code && peers_is_member(peers, from))
         events_on_state(peers->options.raftd, from, &state);
     return code;
@@ -365,7 +364,6 @@ static peers_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_RAFT] = on_raft,
     [PROTO_ENTRIES] = on_entries,
     [PROTO_PING] = on_ping,
-    [PROTO_STATE] = on_state,
     [PROTO_REPORT] = on_state,
     [PROTO_DIVERGED] = on_diverged,
     [PROTO_REMOVED] = on_removed,

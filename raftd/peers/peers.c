@@ -414,9 +414,8 @@ static void cast_control(struct peers *peers, uint64_t number, uint16_t type, st
 void peers_send_state(struct peers *peers, uint64_t number, const struct peer_state *state)
 {
     struct buffer body = {0};
-    bool is_current = peers_version(peers, number) >= PEER_REPORT_SINCE;
-    (is_current ? peer_report_encode : peer_state_encode)(&body, state);
-    cast_control(peers, number, is_current ? PROTO_REPORT : PROTO_STATE, &body);
+    peer_report_encode(&body, state);
+    cast_control(peers, number, PROTO_REPORT, &body);
 }
 
 void peers_send_barrier(struct peers *peers, uint64_t number, const struct barrier *message)

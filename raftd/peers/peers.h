@@ -113,7 +113,7 @@ void events_on_disconnected(struct raftd *raftd, uint64_t number);
 void events_on_process_ended(struct raftd *raftd, uint64_t number);
 /* This member is receiving bytes of an entry or snapshot. */
 void events_on_bytes_arrived(struct raftd *raftd, uint64_t number);
-/* The messages STATE and DIVERGED. */
+/* The messages REPORT and DIVERGED. */
 void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state);
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index);
 /* The clock of this member shows this time now. */

@@ -238,13 +238,8 @@ static bool update_health(struct availability_reply *current, uint32_t condition
 {
     if (conditions == current->conditions && others == current->others)
         return false;
-    const struct condition *ailment =
-        conditions_first(conditions_at(conditions & ~IS(no_leader), CLIENTS_READS_DRAINED));
     current->conditions = conditions;
     current->others = others;
-    current->ailment = (struct reason){""};
-    if (ailment)
-        reason_set(&current->ailment, ailment->code, "%s", ailment->text);
     return true;
 }
 

@@ -264,5 +264,6 @@ class Entries:
         if self.chance(0.01):
             return CLOCK, self.pick(b"", pack("Q", 1000 * self.index))
         if self.chance(0.002):
-            return CONFIGURATION, pack("IH", 0, self.pick(0, 6, 7) if self.version < 9 else self.pick(8, 9, 9))
+            versions = (0, 6, 7) if self.version < 9 else (self.version - 1, self.version, self.version)
+            return CONFIGURATION, pack("IH", 0, self.pick(*versions))
         return COMMAND, self.command()

@@ -233,8 +233,8 @@ static void member_sends_state(struct script *script)
 {
     struct peer_state state = {.applied_index = pick(script), .mark_index = pick(script)};
     struct buffer body = {0};
-    peer_state_encode(&body, &state);
-    session_send(member_link, PROTO_STATE, &body);
+    peer_report_encode(&body, &state);
+    session_send(member_link, PROTO_REPORT, &body);
     body.length = 0;
     peer_diverged_encode(&body, pick(script));
     session_send(member_link, PROTO_DIVERGED, &body);

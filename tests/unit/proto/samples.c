@@ -194,8 +194,6 @@ const struct sample samples[] = {
                                .conditions = IS(disk_full)}),
      NULL, 0,
      "040000000000000001030000007768792000000068617368206f6620612070726f6f66000000000000000000"
-     "000000000000000004000000636f64650103000000696c6c03000000686f7702",
-     "040000000000000001030000007768792000000068617368206f6620612070726f6f66000000000000000000"
      "000000000000000004000000636f64650103000000696c6c03000000686f770200080000"},
     {PROTO_LEASE, HEAD(lease_request, {.action = LEASE_RENEW, .id = 1024}), NULL, 0,
      "010004000000000000000000000000000000000000"},
@@ -272,7 +270,7 @@ const struct sample samples[] = {
                          .free_bytes = 10,
                          .quota = {11, 12, true, true},
                          .process = {1, 2, 3, 4, 5, 6}}),
-     NULL, 0, STORE_STATUS_GOLDEN, STORE_STATUS_GOLDEN "0400000000000000"},
+     NULL, 0, STORE_STATUS_GOLDEN "0400000000000000"},
     {PROTO_SNAPSHOT_OPEN, HEAD(snapshot_open, {1000}), NULL, 0, "e8030000"},
     {PROTO_SNAPSHOT_OPENED,
      HEAD(snapshot_opened, {.view = 1,
@@ -366,12 +364,6 @@ const struct sample samples[] = {
      "1000020000006e6f"},
     {PROTO_PING, NULL, NULL, 0, ""},
     {PROTO_PONG, NULL, NULL, 0, ""},
-    {PROTO_STATE,
-     HEAD(peer_state,
-          {.applied_index = 1, .hash = {0xaa}, .mark_index = 2, .mark_hash = {[15] = 0xbb}}),
-     NULL, 0,
-     "00000100000000000000aa0000000000000000000000000000000200000000000000000000000000000000"
-     "000000000000bb"},
     {PROTO_REPORT, HEAD(peer_state, {0, 1, {0xaa}, 2, {[15] = 0xbb}, IS(state_differs), 3}), NULL,
      0,
      "00000100000000000000aa0000000000000000000000000000000200000000000000000000000000000000"
@@ -403,7 +395,7 @@ const struct sample samples[] = {
                       .sizes_only = true,
                       .entry = {3, 4, 5},
                       .usage = {.rows_max = 9, .with_colons = true, .keeps_folders = true}}),
-     NULL, 0, SCAN_OPEN_GOLDEN, SCAN_OPEN_GOLDEN "01"},
+     NULL, 0, SCAN_OPEN_GOLDEN "01"},
     {PROTO_SCAN_CHUNK,
      HEAD(scan_chunk_head, {.scan = 1, .index = 9, .oldest = 4, .keys = 3, .more = true}),
      RECORDS(scan_record, {{.revision = 8,
@@ -555,7 +547,7 @@ const struct sample samples[] = {
     {PROTO_NODES_OK,
      HEAD(nodes_head,
           {.time_ms = 1001, .status = TEXT_AT("s"), .status_bytes = 1, .conditions = {2}}),
-     RECORDS(node_sample, {NODE_SAMPLE}), "e903000000000000010000007301000000" NODE_SAMPLE_GOLDEN,
+     RECORDS(node_sample, {NODE_SAMPLE}),
      "e9030000000000000100000073"
      "0200000000000000000000000000000000000000000000000000000000000000"
      "000000000000000000000000000000000000000000000000000000000000000001000000" NODE_SAMPLE_GOLDEN},

@@ -159,31 +159,6 @@ START_TEST(test_messages_of_the_previous_release_are_converted_in_both_direction
 }
 END_TEST
 
-static uint32_t conditions_from(struct availability_reply reply)
-{
-    struct buffer sent = {0}, received = {0};
-    const struct buffer *message = availability_ok_message(&reply);
-    struct wire_reader body = wire_reader_of(message->bytes, message->length);
-    (void)converter()->to_send(PROTO_AVAILABILITY_OK, &body, &sent);
-    (void)converter()->received(PROTO_AVAILABILITY_OK, &body, &received);
-    ck_assert_int_eq(availability_ok_decode(&body, &reply), 0);
-    buffer_free(&sent);
-    buffer_free(&received);
-    return reply.conditions;
-}
-
-START_TEST(test_conditions_are_derived_for_the_previous_raftd)
-{
-    struct availability_reply reply = {.state.kind = AVAILABILITY_MEMBER};
-    ck_assert_uint_eq(conditions_from(reply), 0);
-    reason_set(&reply.state.reason, BECAUSE(election));
-    reason_set(&reply.ailment, BECAUSE(disk_slow));
-    ck_assert_uint_eq(conditions_from(reply), IS(no_leader) | IS(disk_slow));
-    reply = (struct availability_reply){.state = {AVAILABILITY_LEARNING, {"repairs_stopped"}}};
-    ck_assert_uint_eq(conditions_from(reply), IS(repairing));
-}
-END_TEST
-
 START_TEST(test_refusals_are_not_converted)
 {
     struct buffer space = {0};
@@ -197,4 +172,4 @@ END_TEST
 UNIT_MAIN("convert", test_members_of_later_versions_are_left_out_and_read_as_zeros,
           test_only_local_reads_and_status_grow,
           test_messages_of_the_previous_release_are_converted_in_both_directions,
-          test_conditions_are_derived_for_the_previous_raftd, test_refusals_are_not_converted)
+          test_refusals_are_not_converted)

@@ -59,10 +59,10 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
         const struct sample *sample = sample_of(entry->number);
         ck_assert_msg(sample != NULL, "no sample of %s", entry->name);
         const struct format *format = message_formats[entry->number];
-        const char *goldens[] = {sample->golden, sample->golden_10}, *golden = NULL;
+        const char *goldens[] = {sample->golden, sample->golden_11}, *golden = NULL;
         struct buffer body = sample_build(sample), converted = {0};
-        for (uint16_t version = 9; version <= 10; version++) {
-            golden = goldens[version - 9] ? goldens[version - 9] : golden;
+        for (uint16_t version = 10; version <= 11; version++) {
+            golden = goldens[version - 10] ? goldens[version - 10] : golden;
             ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length), format,
                                             MESSAGES_VERSION, version, &converted),
                              0);
@@ -191,7 +191,7 @@ static const struct raft_numbers {
     {PROTO_RAFT, LIMIT_RAFT_NUMBER_MAX, {21, 29, 37, 45, 53, 61}},
     {PROTO_ENTRIES, LIMIT_RAFT_NUMBER_MAX, {17, 25, 33, 41, 49, 57}},
     {PROTO_ENTRIES, LIMIT_RAFT_STORED_MAX, {75}},
-    {PROTO_STATE, LIMIT_RAFT_NUMBER_MAX, {2, 26}},
+    {PROTO_REPORT, LIMIT_RAFT_NUMBER_MAX, {2, 26}},
     {PROTO_DIVERGED, LIMIT_RAFT_NUMBER_MAX, {0}},
     {PROTO_REMOVED, LIMIT_RAFT_NUMBER_MAX, {0, 8}},
     {PROTO_SNAPSHOT_BEGIN_TO, LIMIT_RAFT_NUMBER_MAX, {0, 8, 16}},

@@ -119,16 +119,12 @@ START_TEST(test_member_that_differs_is_no_successor)
 }
 END_TEST
 
-START_TEST(test_only_the_verdict_of_this_release_is_believed)
+START_TEST(test_verdict_of_another_member_is_believed)
 {
     world_start(3);
-    for (members.version = PEER_REPORT_SINCE - 1; members.version <= PEER_REPORT_SINCE;
-         members.version++) {
-        events_on_diverged(&raftd, OTHER, storaged.applied_index);
-        world_settle();
-        ck_assert_uint_eq(found->own.conditions,
-                          condition_if(members.version == PEER_REPORT_SINCE, IS(state_differs)));
-    }
+    events_on_diverged(&raftd, OTHER, storaged.applied_index);
+    world_settle();
+    ck_assert_uint_eq(found->own.conditions, IS(state_differs));
     world_stop();
 }
 END_TEST
@@ -246,7 +242,7 @@ UNIT_MAIN("health", test_leader_whose_storaged_crashes_in_a_loop_hands_over,
           test_leader_that_differs_hands_over_and_serves_nothing,
           test_member_that_differs_is_no_successor,
           test_disputed_state_is_not_copied_until_the_opponent_has_stopped,
-          test_only_the_verdict_of_this_release_is_believed,
+          test_verdict_of_another_member_is_believed,
           test_slow_leader_hands_over_to_a_faster_quorum_and_later_each_time,
           test_leader_without_httpd_hands_over_to_a_member_with_one,
           test_httpd_counts_as_steady_after_a_late_bootstrap,
