@@ -24,12 +24,13 @@ filter add dev {port} parent 1: u32 match ip src 10.77.0.0/30 flowid 1:1
 class Scene:
     clients_host = types.SimpleNamespace(address="10.77.0.100")
 
-    def __init__(self, build, is_etcd, role, hosts, folder):
+    def __init__(self, build, is_etcd, role, hosts, folder, **options):
+        """The options are those of a cluster of ConureDB."""
         self.is_etcd, self.role, self.begun = is_etcd, role, None
         if is_etcd:
             self.cluster = EtcdCluster(build, "--pre-vote", hosts=[], parent=folder)  # the default since etcd 3.5
         else:
-            self.cluster = Cluster(build, "--insecure", hosts=[], parent=folder, follower_mode="forward")
+            self.cluster = Cluster(build, "--insecure", hosts=[], parent=folder, follower_mode="forward", **options)
         for host in hosts:
             node = self.cluster.add(host=host.address, prefix=host.prefix, ports=PORTS)
             node.host = host

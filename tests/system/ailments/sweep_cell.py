@@ -1,4 +1,6 @@
-"""One cell of the sweep. sweep.py starts this as process 1 of new namespaces, so its end cleans up everything.
+"""One cell of the sweep of slow syncs, and what the cells of all sweeps share.
+
+sweep.py starts this as process 1 of new namespaces, so its end cleans up everything.
 
 usage: sweep_cell.py BUILD|etcd PARENT/CELL SEED
 
@@ -103,23 +105,30 @@ def term_of(scene):
     return wait_for("the term", lambda: max(int(node.v3("maintenance/status")["raftTerm"]) for node in scene.nodes))
 
 
-def measure(scene, clients, syncs, delays, seed):
+@contextlib.contextmanager
+def slowness(scene, syncs, delays, seed):
+    hosts = {role: host_of(node.child.pid) for role, node in zip(ROLES, scene.nodes)}
+    syncs.delays = {hosts[role]: delay_function(delay, f"{seed} {role}") for role, delay in delays.items()}
+    figures = {}
+    yield figures
+    syncs.delays = {}
+    delayed = figures["delayed_syncs"] = {role: syncs.delayed[hosts[role]] for role in delays}
+    assert all(delayed.values()), f"a slow node had no delayed sync: {delayed}"
+
+
+def measure(scene, clients, disturbance):
     def is_calm():
         work(clients, CLEAN_S)
         return all(result == "ok" for client in clients for _, result, _ in client.outcomes)
     wait_for("a calm start", is_calm)
     term = term_of(scene)
-    assert scene.nodes[0].is_leader(), "the leader has changed before the slowness"
-    hosts = {role: host_of(node.child.pid) for role, node in zip(ROLES, scene.nodes)}
+    assert scene.nodes[0].is_leader(), "the leader has changed before the disturbance"
     scene.begin()
-    syncs.delays = {hosts[role]: delay_function(delay, f"{seed} {role}") for role, delay in delays.items()}
-    work(clients, SLOW_S)
-    syncs.delays = {}
-    delayed = {role: syncs.delayed[hosts[role]] for role in delays}
-    assert all(delayed.values()), f"a slow node had no delayed sync: {delayed}"
+    with disturbance as figures:
+        work(clients, SLOW_S)
     scene.cluster.wait_until_healthy()
     elections, losses = term_of(scene) - term, losses_of(scene, clients)
-    return {"elections": elections, "delayed_syncs": delayed,
+    return {"elections": elections, **figures,
             "clients": {client.name: client.summary() | {"losses": losses[client.name]} for client in clients}}
 
 
@@ -130,21 +139,24 @@ def share_priority():
             pathlib.Path(f"/proc/{process.child.pid}/autogroup").write_text(str(os.nice(0)))
 
 
-def main(server, folder, seed):
-    hosts = make_hosts(3, False)
+def scene_in_memory(server, hosts, folder, **options):
     (folder / "memory").mkdir()
     output_of("mount", "-t", "tmpfs", "memory", folder / "memory")
-    syncs = SlowSyncs()
-    scene = Scene(server, server == "etcd", "leader", hosts, folder / "memory")
     Go.program = folder.parent / "client"
-    delays, nodes = CELLS[folder.name], dict(zip(ROLES, scene.nodes))
-    slow_first = [nodes[role] for role in sorted(ROLES, key=lambda role: role not in delays)]
-    scene.patient = slow_first[0]
-    clients = [OpenLoop("all", slow_first, seed), *(OpenLoop(role, [node], seed) for role, node in nodes.items())]
+    return Scene(server, server == "etcd", "leader", hosts, folder / "memory", **options)
+
+
+def run_cell(scene, folder, seed, affected, disturbance):
+    """The disturbance is a context manager, whose value has further figures at its end. The watch and the renewals of
+    the client with all endpoints begin on one of the affected roles."""
+    nodes = dict(zip(ROLES, scene.nodes))
+    affected_first = [nodes[role] for role in sorted(ROLES, key=lambda role: role not in affected)]
+    scene.patient = affected_first[0]
+    clients = [OpenLoop("all", affected_first, seed), *(OpenLoop(role, [node], seed) for role, node in nodes.items())]
     share_priority()
     result = {"error": "interrupted"}
     try:
-        result = measure(scene, clients, syncs, delays, seed)
+        result = measure(scene, clients, disturbance)
     except Exception as error:
         result = {"error": str(error)}
         raise
@@ -154,6 +166,13 @@ def main(server, folder, seed):
         for log in scene.cluster.folder.glob("*.log"):
             shutil.copy(log, folder)
         OPEN.clear()  # they end with this process
+
+
+def main(server, folder, seed):
+    hosts, delays = make_hosts(3, False), CELLS[folder.name]
+    syncs = SlowSyncs()
+    scene = scene_in_memory(server, hosts, folder)
+    run_cell(scene, folder, seed, delays, slowness(scene, syncs, delays, seed))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,32 @@
+#!/usr/bin/env python3
+"""Disturbs the links between three nodes, and counts what their clients lose. README.md has the method."""
+import sys
+
+from network_cell import CELLS
+from sweeps import REQUESTS, Sweep, main
+
+STRAY = 2  # failures of a client where the goal is none
+FEW = REQUESTS // 10
+FAILURES = {"stalled-cpus": FEW, "thin-leader": REQUESTS // 4, "firewall": FEW}
+BOUNDS = {"stalled-cpus": {"elections": 1}, "firewall": {"elections": 6},
+          "thin-follower": {"megabytes": 24, "failed large writes": 0}, "thin-leader": {"megabytes": 26}}
+
+
+def bounds(cell):
+    return {"elections": 0} | BOUNDS.get(cell, {})
+
+
+def client_bounds(cell, client):
+    failures = FAILURES.get(cell, STRAY)
+    if cell == "far-outage" and client in ("all", "follower1"):
+        failures = FEW
+    elif cell == "thin-follower":  # it lags by more than a request may take, and gets a third of those of "all"
+        failures = {"follower1": REQUESTS, "all": REQUESTS // 3}.get(client, STRAY)
+    return failures, failures, False
+
+
+COLUMNS = {"MB, F": ("megabytes that the members sent to each other, and failed writes of large values",
+                     lambda result: f"{result['megabytes']}, {result['failed large writes']}")}
+
+if __name__ == "__main__":
+    sys.exit(main(Sweep(__doc__, "network_cell.py", CELLS, bounds, client_bounds, COLUMNS)))
