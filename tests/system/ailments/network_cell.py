@@ -99,7 +99,7 @@ def thin_follower(network):
 
 
 def thin_leader(network):
-    """The link needs six seconds for each burst, and other writes wait behind it."""
+    """The link needs six seconds for each burst, and other writes have to wait."""
     network.mesh.shape(NEAR_S, 4 * MEGABIT, DEEP_QUEUE_S, host=network.leader.host)
     for pause in 2, 12, 12:
         yield pause
