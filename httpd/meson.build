@@ -73,7 +73,7 @@ front_dep = declare_dependency(link_with: front_lib,
   dependencies: [proto_dep, bus_dep, gnutls, cjson])
 
 # HTTP/2, for the front ends that set server->http2.
-# Distributions add functions to old versions of libnghttp2. Without them, http2.c counts the frames itself.
+# Distributions add functions to old versions of libnghttp2. http2.c also works without them.
 http2_features = []
 foreach name, function : {
   'HAS_PRIORITIES': 'nghttp2_session_change_extpri_stream_priority',

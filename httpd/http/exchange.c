@@ -48,6 +48,7 @@ void exchange_begin(struct http2 *http2, int32_t id)
     struct exchange *exchange = exchange_new(&http2->connection->request);
     exchange->id = id;
     exchange->refusal = 0;
+    exchange->request.is_sent_away = false; /* send_away reads it before the head is complete */
     exchange->is_served = false;
     exchange->is_answering = false;
     exchange->is_waiting = exchange->is_answered = exchange->is_closed = false;

@@ -50,11 +50,12 @@ struct http2 {
     bool has_answered;    /* a request, since the last check */
 
     uint64_t left_ms; /* when the client was told to leave */
-    bool has_left;    /* it knows which request was the last one */
+    bool has_left;    /* a GOAWAY that names the last request is queued or sent */
     uint64_t received_ms, sent_ms;
     uint64_t second_ms; /* when counting `empty_frames` began */
     unsigned empty_frames;
-    uint64_t resets, continuations; /* only if libnghttp2 does not limit them */
+    uint64_t resets;
+    uint64_t continuations; /* only if libnghttp2 does not limit them */
     bool is_flooded;
     struct loop_timer ping_timer; /* set: `ping` was not confirmed yet */
     uint8_t ping[8];
@@ -62,7 +63,8 @@ struct http2 {
 };
 
 uint64_t http2_now_ms(const struct http2 *http2);
-/* Sends GOAWAY, unless it was sent. The client may retry the requests after this one elsewhere. */
+/* Queues the final GOAWAY, unless there is one. The client may retry the requests after this one
+ * elsewhere, so none of them may be served. */
 void http2_say_goodbye(struct http2 *http2, int32_t last_id);
 
 /* The header fields of a new request follow. */

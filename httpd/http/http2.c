@@ -67,7 +67,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head
     if (head->type == NGHTTP2_HEADERS)
         http2->continuations = 0;
     else if (head->type == NGHTTP2_RST_STREAM)
-        http2->resets += !HTTP2_HAS_RESET_LIMIT;
+        http2->resets++;
     else
         http2->empty_frames++;
     http2->continuations += !HTTP2_HAS_CONTINUATION_LIMIT && head->type == NGHTTP2_CONTINUATION;
@@ -77,17 +77,22 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head
     return 0;
 }
 
+/* libnghttp2 ignores new streams only when a GOAWAY has been sent, and a full socket delays that. The
+ * client will send them again elsewhere, so they are refused from the moment that it is queued. */
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *context)
 {
     struct http2 *http2 = context;
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* trailers: nobody uses them */
-    if (pool_admits(http2->connection->request.client, POOL_STREAMS,
-                    http2->connection->server->streams_count, 1, HTTPD_ALL_STREAMS_MAX)) {
+    bool has_space =
+        pool_admits(http2->connection->request.client, POOL_STREAMS,
+                    http2->connection->server->streams_count, 1, HTTPD_ALL_STREAMS_MAX);
+    if (has_space && !http2->has_left) {
         exchange_begin(http2, frame->hd.stream_id);
         return 0;
     }
-    request_overrun(&http2->connection->request, OVERRUN_STREAMS);
+    if (!has_space)
+        request_overrun(&http2->connection->request, OVERRUN_STREAMS);
     (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                     NGHTTP2_REFUSED_STREAM);
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
@@ -509,7 +514,8 @@ static void set_options(nghttp2_option *options)
     nghttp2_option_set_max_continuations(options, HTTPD_CONTINUATIONS_MAX);
 #endif
 #if HTTP2_HAS_RESET_LIMIT
-    nghttp2_option_set_stream_reset_rate_limit(options, HTTPD_RESETS_MAX, HTTPD_RESETS_PER_S_MAX);
+    /* At its own limit, libnghttp2 would queue a GOAWAY without telling us, and accept further streams. */
+    nghttp2_option_set_stream_reset_rate_limit(options, UINT64_MAX, 0);
 #endif
 }
 

@@ -55,10 +55,12 @@ foreach path : [
   test(name, executable(name, path + '.c', link_with: front_fixture, dependencies: [httpd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
-binary = executable('test_http2', 'http/test_http2.c', 'http/http2_routes.c', link_with: [front_fixture, http2_client],
-  dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false)
-unit_programs += {'unit/httpd/http/test_http2': binary}
-test('test_http2', binary, suite: ['unit', 'httpd'], timeout: 120)
+foreach name : ['test_http2', 'test_goaway']
+  binary = executable(name, 'http' / name + '.c', 'http/http2_routes.c', link_with: [front_fixture, http2_client],
+    dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false)
+  unit_programs += {'unit/httpd/http' / name: binary}
+  test(name, binary, suite: ['unit', 'httpd'], timeout: 120)
+endforeach
 subdir('etcd')
 
 # The whole library, so that the linker finds every function that it would need from api/ or report/.

@@ -1,4 +1,4 @@
-/* Routes that behave like methods of gRPC, for test_http2. */
+/* Routes that behave like methods of gRPC, for test_http2 and test_goaway. */
 #pragma once
 
 #include "httpd/http/metrics.h"
