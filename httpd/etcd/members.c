@@ -45,6 +45,7 @@ static void finish(struct change *change, const struct etcd_error *error)
     audit_change(change->call.request, change->action, edit->id[0] ? edit->id : edit->raft_address,
                  error ? etcd_code_to_http(error->code) : HTTP_OK);
     change->until_ms = loop_now_ms(change->call.request->front->loop) + VISIBLE_MS_MAX;
+    change->call.has_changed_members = !error;
     if (error)
         call_fail(&change->call, error);
     else

@@ -269,7 +269,7 @@ const struct etcd_response_header *call_header(struct call *call, uint64_t revis
  * client must learn that they were carried out. */
 bool call_may_answer(const struct call *call)
 {
-    return call->write.kind || call_has_access(call->request);
+    return call->write.kind || call->has_changed_members || call_has_access(call->request);
 }
 
 void call_answer_encoded(struct call *call, struct buffer *body)

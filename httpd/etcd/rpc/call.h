@@ -22,6 +22,7 @@ struct call {
     struct loop_timer deadline;
     struct read read; /* what the method reads and writes: request->read and request->write */
     struct write write;
+    bool has_changed_members; /* so no error may say that nothing was done */
     enum encoding encoding;
     struct buffer body;  /* of the request; the message points into it */
     struct arena arena;  /* the rest of the message, and what else the method needs */

@@ -116,7 +116,8 @@ static void on_status(struct request *request, const struct node_status *node)
 {
     struct call *call = request->data;
     if (!node->raftd_up) {
-        call_fail_status(call, node->errors[UPSTREAM_RAFTD]);
+        call_fail_status(call, call->has_changed_members ? PROTO_STATUS_UNKNOWN
+                                                         : node->errors[UPSTREAM_RAFTD]);
         return;
     }
     take_status(request->front, &node->raft);

@@ -130,6 +130,26 @@ START_TEST(test_etcd_members_remove)
 }
 END_TEST
 
+static void refuse_status(struct fixture *played)
+{
+    played->raft_status = NULL;
+}
+
+/* The response needs the members from raftd. A client would repeat the change after "no leader". */
+START_TEST(test_etcd_members_change_that_was_made_is_not_refused)
+{
+    open_fixture();
+    fixture.then = refuse_status;
+    expect("cluster/member/add", "{\"peerURLs\":[\"http://10.0.0.4:2380\"]}", 503,
+           "etcdserver: request timed out");
+    ck_assert_str_eq(fixture.last_edit.raft_address, "10.0.0.4:2380");
+    fixture.raft_status = &status;
+    expect_for("cluster/member/remove", "node3", "", 503, "etcdserver: request timed out");
+    ck_assert_uint_eq(fixture.last_edit.kind, MEMBER_REMOVE);
+    fixture_close(&fixture);
+}
+END_TEST
+
 /* etcdctl pads shorter ones with spaces. */
 START_TEST(test_etcd_ids_have_16_hex_digits)
 {
@@ -163,4 +183,5 @@ END_TEST
 
 UNIT_MAIN("etcd_members", test_etcd_members_add_checks_the_urls,
           test_etcd_members_update_and_promote_say_what_etcd_would, test_etcd_members_remove,
-          test_etcd_ids_have_16_hex_digits, test_etcd_members_only_the_leader_moves)
+          test_etcd_members_change_that_was_made_is_not_refused, test_etcd_ids_have_16_hex_digits,
+          test_etcd_members_only_the_leader_moves)
