@@ -1,12 +1,14 @@
 #include "repl/client/undoable.h"
 
 #include "common/text.h"
+#include "repl/client/interrupt.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <strings.h>
 #include <sys/param.h>
 #include <termios.h>
@@ -20,36 +22,76 @@
 #define USABLE_SHARE 0.9
 /* The part of the timeout that measuring may wait for a cluster that cannot write either. */
 #define TIMEOUT_SHARE 4u
-#define SCRIPT_ANSWER_S 30
+/* A script may have a terminal that nobody watches, and nothing tells it apart from a person. */
+#define ANSWER_S 30
+/* A terminal keeps no longer line, so one read takes a whole answer, and nothing after it. */
+#define TERMINAL_LINE_BYTES 4096u
 
-/* A script may have a terminal that nobody watches, and must not hang there. A command that somebody
- * has typed leads its own process group, and waits without a limit. */
-static bool gets_answer(const struct invocation *invocation)
+/* A background job would be stopped if it read from the terminal or changed its settings. */
+static bool is_background(void)
 {
-    if (invocation->session->stdin_is_commands || getpgrp() == getpid()) {
-        (void)fputs("Go on? [y/N] ", stderr);
-        return true;
-    }
-    (void)fprintf(stderr, "Without an answer, this script goes on in %d s. Go on? [y/N] ",
-                  SCRIPT_ANSWER_S);
-    if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, SCRIPT_ANSWER_S * 1000))
-        return true;
-    (void)fputc('\n', stderr);
-    return false;
+    pid_t foreground = tcgetpgrp(STDIN_FILENO);
+    return foreground > 0 && foreground != getpgrp();
 }
 
+/* Consumes nothing. An incomplete line shows only while line editing is off. That switch would join
+ * complete lines, so they are looked for first. */
+static bool has_input(void)
+{
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct termios settings;
+    if (poll(&input, 1, 0) > 0 || tcgetattr(STDIN_FILENO, &settings))
+        return true;
+    struct termios unedited = settings;
+    unedited.c_lflag &= ~(tcflag_t)ICANON;
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &unedited);
+    bool is_found = poll(&input, 1, 0) > 0;
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &settings);
+    return is_found;
+}
+
+/* True if an answer can be read, even one without its Enter. The seconds are counted one by one, so
+ * that the time after Ctrl-Z is left out. */
+static bool wait_for_answer(bool is_asked, bool has_limit)
+{
+    for (int left = ANSWER_S; left > 0 && !interrupt_requested;) {
+        struct pollfd input = {.fd = is_asked && !is_background() ? STDIN_FILENO : -1,
+                               .events = POLLIN};
+        int count = poll(&input, 1, 1000);
+        if (count > 0 && !is_background())
+            return true;
+        left -= has_limit && count == 0;
+    }
+    return is_asked && !interrupt_requested && !is_background() && has_input();
+}
+
+static bool answer_is_yes(void)
+{
+    char answer[TERMINAL_LINE_BYTES + 1] = "";
+    if (read(STDIN_FILENO, answer, TERMINAL_LINE_BYTES) <= 0 || !strchr(answer, '\n'))
+        (void)fputc('\n', stderr);
+    answer[strcspn(answer, "\r\n")] = '\0';
+    return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
+}
+
+/* Input that precedes the question is meant for its next reader. It cannot be put back, so no answer
+ * can be read after it. */
 static int ask_to_go_on(const struct invocation *invocation)
 {
-    char answer[16] = "";
     if (invocation->options->yes || invocation->options->dry_run || !isatty(STDOUT_FILENO) ||
-        !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp() || !gets_answer(invocation))
+        !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
         return EXIT_CODE_OK;
-    ssize_t length = read(STDIN_FILENO, answer, sizeof(answer) - 1);
-    if (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n"))
-        return EXIT_CODE_OK;
-    if (length <= 0)
+    bool is_asked = !invocation->session->is_typed_ahead && !has_input();
+    bool has_limit = !is_asked || !invocation->session->stdin_is_commands;
+    if (has_limit)
+        (void)fprintf(stderr, "%s this goes on in %d s.\n",
+                      is_asked ? "Without an answer," : "Input was typed ahead, so", ANSWER_S);
+    (void)fputs(is_asked ? "Go on? [y/N] " : "Ctrl-C cancels it. ", stderr);
+    bool is_answered = wait_for_answer(is_asked, has_limit);
+    if (!is_answered)
         (void)fputc('\n', stderr);
-    (void)tcflush(STDIN_FILENO, TCIFLUSH); /* the rest of a long answer is not a command */
+    if (is_answered ? answer_is_yes() : !interrupt_requested)
+        return EXIT_CODE_OK;
     return FAIL(invocation, EXIT_CODE_FAILURE, "cancelled; nothing was changed");
 }
 

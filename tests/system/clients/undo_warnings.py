@@ -7,15 +7,20 @@ import contextlib
 import os
 import pty
 import re
+import select
 import shlex
+import subprocess
+import termios
+from concurrent.futures import ThreadPoolExecutor
 
 from support.lib.node import output_of
 from support.lib.testing import run_tests
-from support.lib.timing import wait_for
+from support.lib.timing import PATIENCE_S, wait_for
 from system.clients import undo
 
 MIB = 1 << 20
 QUESTION = "Go on? [y/N] "
+PAUSE = "Ctrl-C cancels it. "
 
 
 class Notes(undo.Case):
@@ -100,22 +105,29 @@ class Notes(undo.Case):
 class SmallHistory(undo.Case):
     flags = ("--history=1MiB",)
 
-    def on_terminal(self, line, *steps):
-        """Types each step's text after its prompt. Returns the exit code and the output."""
-        pid, terminal = pty.fork()
-        if not pid:
-            os.execvpe("sh", ["sh", "-c", line], {"PATH": f"{self.node.build}:{os.defpath}", "HOME": self.folder,
-                                                  "CONURE_SERVER": self.server, "CONURE_TOKEN": self.token})
+    def on_terminal(self, line, *steps, ahead=""):
+        """`ahead` is waiting when the line starts, in a session of its own as under sshd. Each step's text is typed
+        after its prompt. Returns the exit code and the output."""
+        terminal, inside = pty.openpty()
+        settings = termios.tcgetattr(inside)
+        os.write(terminal, ahead.encode())
+        child = subprocess.Popen(["setsid", "--ctty", "sh", "-c", line], stdin=inside, stdout=inside, stderr=inside,
+                                 env={"PATH": f"{self.node.build}:{os.defpath}", "HOME": self.folder,
+                                      "CONURE_SERVER": self.server, "CONURE_TOKEN": self.token})
+        os.close(inside)
         output, seen, steps = "", 0, list(steps)
-        with contextlib.suppress(OSError), open(terminal, "r+b", buffering=0) as file:
-            while text := file.read(65536):
-                output += text.decode()
-                if steps and steps[0][0] in output[seen:]:
-                    seen = len(output)
-                    file.write(steps.pop(0)[1].encode())
-                self.assertNotIn(QUESTION, output[seen:])
+        with open(terminal, "r+b", buffering=0) as file:
+            with contextlib.suppress(OSError):
+                while True:
+                    self.assertTrue(select.select([file], [], [], PATIENCE_S)[0], f"{line} hangs: {output}")
+                    output += file.read(65536).decode()
+                    if steps and steps[0][0] in output[seen:]:
+                        seen = len(output)
+                        file.write(steps.pop(0)[1].encode())
+                    self.assertNotRegex(output[seen:], f"{re.escape(QUESTION)}|{PAUSE}")
+            self.assertEqual(termios.tcgetattr(terminal), settings)
         self.assertEqual(steps, [], output)
-        return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), output
+        return child.wait(), output
 
     def fill(self, count=3, size=MIB - 1):
         """Returns the revision before."""
@@ -131,22 +143,61 @@ class SmallHistory(undo.Case):
                 status, output = self.on_terminal(f"set -m; conure-repl {command} || exit", (QUESTION, answer))
                 self.assertEqual(status, 1)
                 self.assertRegex(output, "(?s)this probably cannot be undone.* keeps 1.0 MiB.*\nGo on.*nothing was")
-            self.on_terminal("conure-repl", ("> ", delete + "\n"), (QUESTION, "n\n"), ("> ", "exit\n"))
+            output = self.on_terminal("conure-repl", ("> ", delete + "\n"), (QUESTION, "n\n"), ("> ", "exit\n"))[1]
+            self.assertIn("first\r\n" + QUESTION, output)
             self.assertIn("cannot be undone",
                           self.on_terminal(f"conure-repl revert {self.prefix} --glob --at {at} --dry-run")[1])
         self.assertEqual(self.on_terminal(f"conure-repl {delete}", (QUESTION, "y\n"))[0], 0)
         self.assertEqual(self.records(), {})
 
     def test_scripts_are_only_warned(self):
-        for line in "conure-repl {} --yes", "conure-repl {} </dev/null", "x=$(conure-repl {})", "echo {} | conure-repl":
+        for line in ("conure-repl {} --yes", "conure-repl {} </dev/null", "x=$(conure-repl {})",
+                     "echo {} | conure-repl", "set -m; conure-repl {} & wait $!"):
             self.fill()
             status, output = self.on_terminal(line.format(f"delete {self.prefix} --prefix"))
             self.assertEqual((status, "cannot be undone" in output, self.records()), (0, True, {}))
 
-    def test_unattended_script_on_a_terminal(self):
+    def test_unattended_terminals(self):
+        """Each takes 30 seconds, so they run side by side."""
+        command, read = "conure-repl {}", 'conure-repl {} && read -r line; echo "$?<$line>"'
+        cases = {  # the line, what is waiting, a part of the output, and the steps
+            "script": (command + " || exit", "", "goes on in 30 s", (QUESTION, "")),
+            "only command": ("exec " + command, "", "goes on in 30 s", (QUESTION, "")),
+            "job": (f"set -m; {command} || exit", "", "goes on in 30 s", (QUESTION, "")),
+            "fed to sh": ("sh", command + "\necho $((6 * 7))\nexit\n", "42", (PAUSE, "")),
+            "no": (read, "n\n", "0<n>", (PAUSE, "")),
+            "separate lines": (command + " && dd count=1 status=none | tr a-z A-Z && read -r line", "one\ntwo\n",
+                               "ONE", (PAUSE, "")),
+            "incomplete line": (read, "ab", "0<abc>", (PAUSE, "c\n")),
+            "end of input": (read, "\x04", "1<>", (PAUSE, "")),
+            "fed to the prompt": ("conure-repl", "{}\nhelp exit\nexit\n", "leave the shell", (PAUSE, "")),
+            "last line at the prompt": ("conure-repl", "{}\n", "", (PAUSE, "exit\n")),
+            "moved to the background": (f"set -m; {command}; bg; wait %1 && read -r line; echo \"<$line>\"", "",
+                                        "<n>", (QUESTION, "\x1a"), ("conure-repl", "n\n"))}
+
+        def run(number, line, ahead, part, *steps):
+            delete = f"delete {self.prefix}{number:02}/ --prefix"
+            status, output = self.on_terminal(line.format(delete), *steps, ahead=ahead.format(delete))
+            self.assertEqual((status, part in output), (0, True), output)
+        for number in range(len(cases)):
+            self.change("alice", {f"{number:02}/k": "v" * (MIB - 1)})
+        with ThreadPoolExecutor(len(cases)) as pool:
+            runs = {name: pool.submit(run, number, *case) for number, (name, case) in enumerate(cases.items())}
+        for number, (name, done) in enumerate(runs.items()):
+            with self.subTest(name):
+                done.result()
+                self.assertNotIn(b"%02d/k" % number, self.records())
+
+    def test_refusal_with_other_input(self):
         self.fill()
-        status, output = self.on_terminal(f"conure-repl delete {self.prefix} --prefix || exit", (QUESTION, ""))
-        self.assertEqual((status, "goes on in 30 s" in output, self.records()), (0, True, {}))
+        delete = f"delete {self.prefix} --prefix"
+        with self.unchanged():
+            self.assertEqual(self.on_terminal(f"exec conure-repl {delete}", (PAUSE, "\x03"), ahead="y\n")[0], -2)
+            self.on_terminal("conure-repl", (PAUSE, "\x03"), ("nothing was changed", "exit\n"), ahead=delete + "\ny\n")
+            for answer in "n", "n" * 3000:
+                output = self.on_terminal(f'conure-repl {delete}; echo "$?<$(head -1)>"',
+                                          (QUESTION, answer + "\nnext\n"))[1]
+                self.assertIn("1<next>", output)
 
     def test_node_without_storaged(self):
         launch = f"{self.node.build}/conure-launch", f"--data-dir={self.node.data}"
