@@ -125,9 +125,9 @@ class Go(Client):
 
     def connect(self):
         endpoints = [node.etcd for node in self.nodes]
-        process = Process(self.name, self.program, f"{self.name}/", f"{self.timeout_s}s", self.lease, *endpoints,
-                          folder=self.nodes[0].folder)
-        self.child = process.spawn(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True).child
+        self.process = Process(self.name, self.program, f"{self.name}/", f"{self.timeout_s}s", self.lease, *endpoints,
+                               folder=self.nodes[0].folder)
+        self.child = self.process.spawn(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True).child
         self.ids, self.results = itertools.count(), {}
 
     def events(self):
