@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+PIECE_BYTES = 65536
+
 
 def in_background(function: Callable[..., None], *arguments: Any) -> threading.Thread:
     def run() -> None:
@@ -18,15 +20,24 @@ def in_background(function: Callable[..., None], *arguments: Any) -> threading.T
 
 
 class Relay(contextlib.ExitStack):
-    def __init__(self, target: str, delay_s: float = 0, status: int = 0, hidden: bytes = b"") -> None:
+    def __init__(self, target: str, delay_s: float = 0, status: int = 0, hidden: bytes = b"",
+                 bytes_per_s: float = 0) -> None:
         """`delay_s` applies to each direction. With a `status`, the relay itself answers each request. The server
-        does not see the header `hidden`."""
+        does not see the header `hidden`. `bytes_per_s` limits the responses of each connection, so the server's socket
+        fills; such a relay does not keep them in `received`."""
         super().__init__()
         scheme, address = target.split("://")
         host, port = address.split(":")
         self.target, self.delay_s, self.status, self.hidden = (host, int(port)), delay_s, status, hidden
         self.listener = self.enter_context(socket.create_server(("127.0.0.1", 0)))
-        self.url = f"{scheme}://127.0.0.1:{self.listener.getsockname()[1]}"
+        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.url = f"{scheme}://{self.address}"
+        self.bytes_per_s, self.is_thin = bytes_per_s, bytes_per_s > 0
+        self.source = ""  # the address from which the server sees the last connection come
+        self.request_bytes = 0  # that have passed
+        self.reads_responses = threading.Event()  # while it is clear, they stay in the server's socket
+        self.reads_responses.set()
+        self.callback(self.reads_responses.set)
         self.connections, self.forgotten = 0, 0
         self.received = b""  # from the server
         self.has_vanished, self.flows = False, threading.Event()
@@ -62,10 +73,20 @@ class Relay(contextlib.ExitStack):
             self.connections += 1
             if self.status:
                 in_background(self.refuse, client)
-                continue
-            server = self.enter_context(socket.create_connection(self.target))
-            in_background(self.read, client, server, self.connections, False)
-            in_background(self.read, server, client, self.connections, True)
+            else:
+                in_background(self.forward, client, self.connections)
+
+    def forward(self, client: socket.socket, number: int) -> None:
+        with client, socket.create_connection(self.target) as server:
+            self.enter_context(server)
+            self.source = "%s:%d" % server.getsockname()
+            if self.is_thin:
+                server.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, PIECE_BYTES)
+                for end in client, server:
+                    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for thread in [in_background(self.read, client, server, number, False),
+                           in_background(self.read, server, client, number, True)]:
+                thread.join()
 
     def refuse(self, client: socket.socket) -> None:
         client.recv(65536)
@@ -73,14 +94,20 @@ class Relay(contextlib.ExitStack):
 
     def read(self, source: socket.socket, sink: socket.socket, number: int, is_response: bool) -> None:
         pieces: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
-        in_background(self.write, pieces, sink, number)
-        while data := source.recv(65536):
-            if is_response:
-                self.received += data
-            pieces.put((time.monotonic() + self.delay_s, data.replace(self.hidden, b"Other") if self.hidden else data))
+        writer = in_background(self.write, pieces, sink, number, is_response)
+        with contextlib.suppress(ConnectionError):
+            while (not is_response or self.reads_responses.wait()) and (data := source.recv(PIECE_BYTES)):
+                if is_response and not self.is_thin:
+                    self.received += data
+                if is_response and (rate := self.bytes_per_s):
+                    time.sleep(len(data) / rate)
+                shown = data.replace(self.hidden, b"Other") if self.hidden else data
+                pieces.put((time.monotonic() + self.delay_s, shown))
         pieces.put((time.monotonic() + self.delay_s, b""))
+        writer.join()
 
-    def write(self, pieces: "queue.SimpleQueue[tuple[float, bytes]]", sink: socket.socket, number: int) -> None:
+    def write(self, pieces: "queue.SimpleQueue[tuple[float, bytes]]", sink: socket.socket, number: int,
+              is_response: bool) -> None:
         while True:
             due, data = pieces.get()
             time.sleep(max(0, due - time.monotonic()))
@@ -89,4 +116,6 @@ class Relay(contextlib.ExitStack):
                 return
             if not data:
                 return sink.shutdown(socket.SHUT_WR)
+            if not is_response:
+                self.request_bytes += len(data)
             sink.sendall(data)

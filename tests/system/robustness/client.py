@@ -16,6 +16,7 @@ OPTIONS = {"use_local_subchannel_pool": 1, "enable_http_proxy": 0, "enable_retri
 OPERATIONS = {"get": ("Range", "range"), "put": ("Put", "put"), "delete": ("DeleteRange", "delete_range"),
               "txn": ("Txn", "txn")}
 REFUSALS = {"INVALID_ARGUMENT", "UNIMPLEMENTED", "OUT_OF_RANGE"}
+UNPROCESSED = {"etcdserver: no leader", "etcdserver: too many requests", "etcdserver: server stopped"}
 
 
 def signature(method):
@@ -69,10 +70,10 @@ def digested(txn):
 
 
 class Client:
-    def __init__(self, history, node, certificate="root", timeout_s=TIMEOUT_S):
+    def __init__(self, history, node, certificate="root", timeout_s=TIMEOUT_S, options=None):
         """The certificate is only used if the node has TLS."""
         self.history, self.node, self.timeout_s = history, node, timeout_s
-        options = [(f"grpc.{k}", v) for k, v in OPTIONS.items()]
+        options = [(f"grpc.{k}", v) for k, v in (OPTIONS | (options or {})).items()]
         self.channel = (grpc.aio.secure_channel(node.etcd, node.tls.for_grpc[certificate], options) if node.tls
                         else grpc.aio.insecure_channel(node.etcd, options))
         self.error = None  # the status of the last call that failed
@@ -87,7 +88,7 @@ class Client:
         return self.channel.stream_stream(*signature(method))(**options)
 
     async def send(self, method, call=None, **fields):
-        """Returns the response, or None after an error. Only a refusal is recorded, in `call`."""
+        """Returns the response, or None after an error. `call` records an error that rules out an effect."""
         try:
             return await self.channel.unary_unary(*signature(method))(fields, timeout=self.timeout_s)
         except grpc.RpcError as error:
@@ -96,6 +97,8 @@ class Client:
             if call and call.txn and (self.error.name in REFUSALS or status == NOT_CAPABLE):
                 call.ended, call.refusal = time.monotonic(), status
                 self.history.counts[error.details().removeprefix("etcdserver: ")] += 1
+            if call and not self.history.is_of_etcd:
+                call.is_unprocessed = error.details() in UNPROCESSED
             await asyncio.sleep(RETRY_S)
 
     async def record(self, call, fields):

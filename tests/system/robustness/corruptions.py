@@ -50,6 +50,20 @@ def lose_write(validators):
     validators.history.changes.remove(validators.model.changes[validators.writes[0].header.revision][0])
 
 
+def plain_put(validators):
+    return next(call for call in validators.writes if call.method == "Put" and call.txn.success[0].keys == b"/mark")
+
+
+def repeat_write(validators):
+    record, = validators.model.changes[plain_put(validators).header.revision]
+    validators.history.changes.append(record._replace(revision=validators.history.complete + 1))
+
+
+def deny_write(validators):
+    call = plain_put(validators)
+    call.header, call.is_unprocessed = None, True
+
+
 def lower_term(validators):
     call = validators.linearized[-1]
     call.header = call.header._replace(term=-1)
@@ -79,15 +93,20 @@ ALL = {
     "a lost write": ("linearizable", lose_write),
     "a lost prev_kv": ("linearizable", lose_previous),
     "a refusal with an effect": ("linearizable", refusing(KEY_NOT_FOUND)),
+    "a write that is applied twice": ("at_most_once", repeat_write),
+    "an unprocessed write with an effect": ("at_most_once", deny_write),
     "a false error": ("justified_refusals", refusing(KEY_NOT_FOUND)),
     "an unsupported put": ("justified_refusals", refusing(NOT_CAPABLE)),
     "two holders": ("mutual_exclusion", overlap_holds),
 }
 
 
-def undetected(history):
+def undetected(history, only=None):
+    """`only` names the one guarantee whose corruptions are tried."""
     references = [watch for watch in history.watches if watch.keys == b"/" and not watch.fragment]
     for name, (guarantee, corrupt) in ALL.items():
+        if only not in (None, guarantee):
+            continue
         false = dataclasses.replace(
             history, calls=list(map(copy.copy, history.calls)), changes=history.changes[:], holds=history.holds[:],
             watches=[dataclasses.replace(watch, responses=watch.responses[:]) for watch in references])

@@ -67,6 +67,7 @@ class Call:
     ended: float = math.inf
     header: Header = None  # None: the outcome is unknown, or it was refused
     refusal: tuple = None  # the status and text of an error that promises that nothing has changed
+    is_unprocessed: bool = False  # the node has told the client that it may send the request again
     result: tuple = dataclasses.field(default=None, repr=False)
 
 

@@ -3,6 +3,11 @@ test('robustness', robustness, suite: ['integration', 'heavy'], timeout: 1200, d
   args: [meson.project_build_root()])
 test('robustness_long', robustness, suite: ['nightly', 'faults'], timeout: 3600, priority: 10, depends: binaries,
   args: [meson.project_build_root(), '--seconds', '360'])
+test('robustness_shaped', robustness, suite: ['integration', 'heavy'], timeout: 1200, depends: binaries,
+  args: [meson.project_build_root(), '--shaped', '--fault=restart_etcdd', '--fault=drain', '--fault=delay_spike',
+    '--fault=outage'])
+test('robustness_shaped_long', robustness, suite: ['nightly', 'faults'], timeout: 3600, priority: 10,
+  depends: binaries, args: [meson.project_build_root(), '--shaped', '--seconds', '360'])
 test('robustness_upgrade', find_program('../../release/previous_release.sh'), suite: ['nightly', 'faults'],
   timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), robustness.full_path(), meson.project_build_root(), '--upgrade'])

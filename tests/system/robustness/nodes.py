@@ -22,12 +22,14 @@ class Peer:
 
 class Conure(Peer, Node):
     is_conure = True
+    front_ends = 2  # of each kind
     snapshot_line = "event=snapshot_installed"
     ballast = (165, 1000_000)  # count and size of entries that exceed LIMIT_LOG_KEPT_BYTES by a segment
 
     def command(self):
         scheme = "https" if self.tls else "http"
-        return [*super().command(), "--insecure", "--etcd-processes", "2", "--http-processes", "2",
+        return [*super().command(), "--insecure",
+                f"--etcd-processes={self.front_ends}", f"--http-processes={self.front_ends}",
                 "--seeds", ",".join(f"{scheme}://{node.http}" for node in self.members), "--history", "2GiB",
                 "--election-timeout", f"{ELECTION_MS}ms", "--etcd-progress-interval", PROGRESS_INTERVAL,
                 *(self.tls.flags if self.tls else [])]

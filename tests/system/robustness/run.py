@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import contextlib
+import functools
 import os
 import pathlib
 import pickle
@@ -19,10 +20,12 @@ import corruptions  # noqa: E402
 import etcd_bugs  # noqa: E402
 import faults  # noqa: E402
 import security  # noqa: E402
+import shaped  # noqa: E402
 import upgrade  # noqa: E402
 from history import History  # noqa: E402
 from network import make_hosts  # noqa: E402
 from nodes import make_nodes  # noqa: E402
+from support.lib.distance import Mesh  # noqa: E402
 from transactions import FEATURES  # noqa: E402
 from validators import validate  # noqa: E402
 from world import Abort, World  # noqa: E402
@@ -56,7 +59,8 @@ async def exercise(world, seconds, options):
         return {name: count for name, count in minimum.items() if world.history.counts[name] < count}
 
     minimum = security.MINIMUM if options.security else MINIMUM | (NATIVE_MINIMUM if world.is_conure else {})
-    end, possible = time.monotonic() + seconds, faults.possible(world.nodes[0])
+    minimum = shaped.MINIMUM if options.shaped else minimum
+    end, possible = time.monotonic() + seconds, (shaped if options.shaped else faults).possible(world.nodes[0])
     names = options.fault or list(possible)
     if not set(names) <= set(possible):
         sys.exit(f"--fault: use one of {', '.join(possible)}")
@@ -68,13 +72,12 @@ async def exercise(world, seconds, options):
         name = world.chance.choice(names)
         await inject(world, name, possible[name])
     await world.until(lambda: f"the counts {lacking()}", lambda: not lacking(), "exercised")
-    if not options.security:
+    if not options.security and not options.shaped:
         await inject(world, "remove_node", faults.remove_node)
     await world.finish()
 
 
-async def record_round(nodes, seed, seconds, options):
-    kind = security.SecureWorld if options.security else World
+async def record_round(kind, nodes, seed, seconds, options):
     world = kind(History(not nodes[0].is_conure), nodes, seed, options.patience)
     try:
         with contextlib.suppress(Abort):
@@ -100,13 +103,15 @@ def passes(history):
     return not violations
 
 
-async def run_rounds(hosts, target, options):
+async def run_rounds(kind, hosts, target, options):
     rounds = max(1, round(options.seconds / (security.ROUND_S if options.security else ROUND_S)))
     undetected = access.undetected if options.security else corruptions.undetected
+    if options.shaped:  # its short rounds may lack what the other corruptions need
+        undetected = functools.partial(undetected, only="at_most_once")
     for seed in range(options.seed, options.seed + rounds):
         folder = pathlib.Path(tempfile.mkdtemp(prefix="conure-robustness-"))
         print(f"seed {seed} in {folder}", flush=True)
-        history = await record_round(make_nodes(hosts, folder, target), seed, options.seconds / rounds, options)
+        history = await record_round(kind, make_nodes(hosts, folder, target), seed, options.seconds / rounds, options)
         (folder / "history.pickle").write_bytes(pickle.dumps(history))
         if not passes(history):
             return f"seed {seed} has failed; the logs, data and history are in {folder}"
@@ -128,6 +133,7 @@ def main():
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--upgrade", action="store_true", help="no faults, but a rolling upgrade from $CONURE_PREVIOUS")
     mode.add_argument("--security", action="store_true", help="check access control while rights change")
+    mode.add_argument("--shaped", action="store_true", help="use slow links, with restarts and drains of nodes")
     options = parser.parse_args()
     if options.upgrade and "CONURE_PREVIOUS" not in os.environ:
         parser.error("--upgrade: set CONURE_PREVIOUS to a build folder of the previous release")
@@ -136,10 +142,16 @@ def main():
         parser.error(f"{options.target} does not exist")
     if target.suffix == ".pickle":
         return not passes(pickle.loads(target.read_bytes()))
-    if options.security and not target.is_dir():
-        parser.error("--security: the target must be a build folder")
+    if (options.security or options.shaped) and not target.is_dir():
+        parser.error("--security, --shaped: the target must be a build folder")
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
-    return asyncio.run(run_rounds(make_hosts(3, options.loopback), target, options))
+    hosts, kind = make_hosts(3, options.loopback), security.SecureWorld if options.security else World
+    if options.shaped:
+        if not hosts[0].can_partition or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+            print("skipped: shaped links need network namespaces and /dev/net/tun")
+            return 77
+        kind = functools.partial(shaped.ShapedWorld, mesh=Mesh(hosts))
+    return asyncio.run(run_rounds(kind, hosts, target, options))
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import itertools
 import math
 
 from access import Access
-from history import Event
+from history import Event, paths
 from model import Model, select
 
 # Something between two moments that has shown a revision or a term.
@@ -182,6 +182,23 @@ class Validators:
                 yield f"no call explains {records}"
         yield from regressions(sights_of(self.linearized), later)
 
+    def at_most_once(self):
+        """Each put has its own value. It appears once, or never if the client was told that nothing was done."""
+        calls, kept = {}, set()
+        for call in (call for call in self.history.calls if call.txn):
+            for one in (one for path in paths(call.txn) for one in path if one.kind == "put"):
+                if one.value is None:
+                    kept.add(one.keys)  # ignore_value repeats a value of this key
+                else:
+                    calls[one.keys, one.value] = call
+        revisions = collections.defaultdict(list)
+        for record in self.history.changes:
+            if record.key not in kept and (record.key, record.value) in calls:
+                revisions[record.key, record.value].append(record.revision)
+        for pair, found in revisions.items():
+            if len(found) > 1 or calls[pair].is_unprocessed:
+                yield f"the revisions {found} have applied {calls[pair]}"
+
     def justified_refusals(self):
         """A state during the call must explain its refusal. `linearizable` checks that it had no effect."""
         for call in (call for call in self.history.calls if call.refusal):
@@ -202,7 +219,8 @@ class Validators:
 
 
 GUARANTEES = ["gapless", "atomic", "exact_progress", "isolated", "live_or_ended", "never_back_in_time",
-              "shows_acknowledged", "true_headers", "linearizable", "justified_refusals", "mutual_exclusion"]
+              "shows_acknowledged", "true_headers", "linearizable", "at_most_once", "justified_refusals",
+              "mutual_exclusion"]
 
 
 def validate(history):
