@@ -137,6 +137,7 @@ def disturbance(network, cell):
         is_over.set()
     player.result()
     figures["megabytes"] = round((network.mesh.sent_bytes() - before) / 1e6, 1)
+    assert figures["megabytes"], "the packets between members bypass the router"
     network.heal()
     figures["failed large writes"] = sum(not write.result() for write in network.large_writes)
 

@@ -29,4 +29,4 @@ COLUMNS = {"MB, F": ("megabytes that the members sent to each other, and failed 
                      lambda result: f"{result['megabytes']}, {result['failed large writes']}")}
 
 if __name__ == "__main__":
-    sys.exit(main(Sweep(__doc__, "network_cell.py", CELLS, bounds, client_bounds, COLUMNS)))
+    sys.exit(main(Sweep(__doc__, "network_cell.py", CELLS, bounds, client_bounds, COLUMNS, ["/dev/net/tun"])))

@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Callable, Collection
 
 from clients import Go
-from run import run_isolated, skip_unless_possible
+from run import SKIPPED, run_isolated, skip_unless_possible
 from support.lib.node import output_of
 from sweep_cell import RATE, ROLES, SLOW_S
 
@@ -31,6 +31,7 @@ class Sweep:
     bounds: Callable  # for a cell, the most of each figure in its result
     client_bounds: Callable  # for a cell and a client, the most failed writes and reads, and whether the lease may end
     more_columns: dict = dataclasses.field(default_factory=dict)  # for a heading, its meaning and its function
+    devices: Collection[str] = ()  # without which the sweep is skipped
 
 
 def violations(kind, cell, result):
@@ -93,6 +94,9 @@ def run(kind, options):
     server = "etcd" if is_etcd else os.path.abspath(options.server)
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     skip_unless_possible(["go", "mkfs.ext4"] + ["etcd"] * is_etcd)
+    if missing := [device for device in kind.devices if not os.path.exists(device)]:
+        print(f"skipped: no {', '.join(missing)}")
+        return SKIPPED
     version = output_of("etcd" if is_etcd else f"{server}/conure-launch", "--version").splitlines()[0]
     print(f"{version}, CONURE_SEED={options.seed}", flush=True)
     if options.save:
