@@ -84,6 +84,10 @@
  * a repaired network sooner than an old one; a longer election_timeout replaces this limit. */
 #define LIMIT_DIAL_MS_MAX 2000
 #define LIMIT_DIAL_TCP_MS_MAX 1000
+/* Over TCP, the limit doubles after each timeout, but only so often. Connecting doubles once, so
+ * that the kernel still sends a SYN every second; the server limits a greeting, too. */
+#define LIMIT_DIAL_DOUBLINGS_MAX 1u
+#define LIMIT_GREETING_DOUBLINGS_MAX 2u
 /* The same while there are other addresses that were not tried yet, so that one that does not answer
  * delays the connection only a little. Afterwards, each has the full time. */
 #define LIMIT_DIAL_FIRST_MS_MAX 250

@@ -51,8 +51,7 @@ enum bus_end {
     BUS_REPLIED,   /* `type` and `body` are the reply */
     BUS_TIMED_OUT, /* the deadline passed: the outcome is unknown */
     BUS_PEER_GONE, /* the connection ended: the outcome is unknown */
-    /* The connection ended before the whole call was written, so it has no effect. An encrypted
-     * connection cannot tell, and reports BUS_PEER_GONE. */
+    /* The connection ended before the whole call was written, so it has no effect. */
     BUS_NOT_SENT,
 };
 
@@ -71,7 +70,8 @@ struct bus_client_options {
     /* The server's URL. All addresses of a host name are tried in turn. The name is looked up again
      * while the server cannot be reached, in a thread of its own. */
     const char *url;
-    /* Over TCP, connecting and greeting may each take so long, but at least LIMIT_DIAL_TCP_MS_MAX. */
+    /* Over TCP, connecting and greeting may each take so long at first, but at least
+     * LIMIT_DIAL_TCP_MS_MAX. They get more time after a timeout. */
     uint64_t attempt_ms;
     const uint8_t *hello; /* the body of HELLO; copied */
     size_t hello_bytes;
@@ -125,6 +125,9 @@ int bus_cast(struct bus_client *client, uint16_t type, struct buffer *body);
 void bus_client_flush(struct bus_client *client);
 /* The number of bytes that have not been passed to the kernel yet. */
 size_t bus_client_unsent_bytes(const struct bus_client *client);
+/* Whether a message would have to wait, because the socket has not taken the earlier ones. */
+bool bus_client_is_blocked(const struct bus_client *client);
+unsigned bus_client_calls_count(const struct bus_client *client);
 /* The number of bytes of the current connection that have arrived at the server's machine. */
 uint64_t bus_client_delivered_bytes(const struct bus_client *client);
 /* Must be called after the keys have changed. If the connection does not use the first key, it is
@@ -133,7 +136,8 @@ uint64_t bus_client_delivered_bytes(const struct bus_client *client);
 void bus_client_change_key(struct bus_client *client);
 bool bus_client_is_encrypted(const struct bus_client *client);
 /* Closes the connection and connects again in a later turn, for callers that know that a connection
- * is dead before TCP does. May be called from callbacks; on_down follows. */
+ * is dead before TCP does. The kernel discards what it has not sent yet. May be called from
+ * callbacks; on_down follows. */
 void bus_client_reset(struct bus_client *client);
 /* The negative errno of the last attempt to connect, or 0 if it succeeded. -ENXIO and -EAGAIN: the
  * host name was not found. -EKEYREJECTED: the server does not accept the key; this holds until

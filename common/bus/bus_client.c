@@ -9,7 +9,8 @@
  * While it is down, the client tries to connect. The pause between two attempts doubles until a
  * server has sent WELCOME. Over TCP, HELLO is not repeated on a connection that has not answered
  * it: after a network failure, a new connection works immediately, but an old one only after TCP's
- * retransmission timeout.
+ * retransmission timeout. The network may also be slow, so each timeout gives the next attempts more
+ * time.
  *
  * A host name can have several addresses, of which only some work, and they can change. So the client
  * tries them in turn, beginning with the one that worked last, and then looks up the name again.
@@ -68,6 +69,8 @@ struct bus_client {
     struct bus_transfer dial;
     struct loop_timer dial_timer; /* ends the attempt to connect or the pause */
     uint64_t dial_pause_ms;
+    uint64_t dialled_ms; /* when the last attempt began */
+    unsigned timeouts;   /* since the server has last answered HELLO */
     int dial_code;
     struct bus_stream *stream; /* NULL in CLIENT_DOWN */
     enum client_state state;
@@ -167,6 +170,19 @@ size_t bus_client_unsent_bytes(const struct bus_client *client)
     return client->stream ? bus_stream_unsent_bytes(client->stream) : 0;
 }
 
+bool bus_client_is_blocked(const struct bus_client *client)
+{
+    return client->stream && bus_stream_is_blocked(client->stream);
+}
+
+unsigned bus_client_calls_count(const struct bus_client *client)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)
+        count += client->calls[i].correlation != 0;
+    return count;
+}
+
 uint64_t bus_client_delivered_bytes(const struct bus_client *client)
 {
     return client->stream ? bus_stream_delivered_bytes(client->stream) : 0;
@@ -193,22 +209,30 @@ static void client_greet_later(struct bus_client *client, uint64_t pause_ms)
                    loop_now_ms(client->options.loop) + pause_ms, client_greet, client);
 }
 
-static void client_say_hello(struct bus_client *client)
+static uint64_t client_patience_ms(const struct bus_client *client, unsigned doublings_max)
 {
+    return client->options.attempt_ms << MIN(client->timeouts, doublings_max);
+}
+
+/* A greeting takes two round trips with TLS. `round_trip_ms` is 0 if it is not known. */
+static void client_say_hello(struct bus_client *client, uint64_t round_trip_ms)
+{
+    uint64_t tcp_ms = client_patience_ms(client, LIMIT_GREETING_DOUBLINGS_MAX) + 2 * round_trip_ms;
     client->state = CLIENT_GREETING;
     client->is_hello_answered = false;
     client->hello_correlation = ++client->correlation_last;
     client_send(client, FRAME_TYPE_HELLO, client->hello_correlation, &client->hello);
-    client_greet_later(client, client->is_tcp ? client->options.attempt_ms : GREETING_RETRY_MS);
+    client_greet_later(client, client->is_tcp ? tcp_ms : GREETING_RETRY_MS);
 }
 
 static void client_greet(void *context)
 {
     struct bus_client *client = context;
+    client->timeouts += !client->is_hello_answered;
     if (client->is_tcp && (!client->is_hello_answered || client->addresses.count > 1))
         bus_stream_close(client->stream);
     else
-        client_say_hello(client);
+        client_say_hello(client, 0);
 }
 
 /* The server refused HELLO, or its WELCOME was not accepted. It may be replaced by another process,
@@ -216,6 +240,7 @@ static void client_greet(void *context)
 static void client_on_hello_answered(struct bus_client *client)
 {
     client->is_hello_answered = true;
+    client->timeouts = 0;
     client->dial_code = 0;
     client_greet_later(client, GREETING_RETRY_MS);
 }
@@ -275,12 +300,8 @@ static void client_leave(void *context)
 
 static void client_leave_if_idle(struct bus_client *client)
 {
-    if (client->state != CLIENT_LEAVING)
-        return;
-    for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)
-        if (client->calls[i].correlation)
-            return;
-    client_leave(client);
+    if (client->state == CLIENT_LEAVING && !bus_client_calls_count(client))
+        client_leave(client);
 }
 
 void bus_client_change_key(struct bus_client *client)
@@ -424,6 +445,7 @@ static void client_on_dial_timeout(void *context)
 {
     struct bus_client *client = context;
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
+    client->timeouts++;
     client_end_attempt(client, true);
     client_on_attempt_failed(client, -ETIMEDOUT);
 }
@@ -432,8 +454,9 @@ static uint64_t client_attempt_ms(const struct bus_client *client)
 {
     if (!client->is_tcp)
         return LIMIT_DIAL_MS_MAX;
-    return client->addresses.count > 1 && !client->has_tried_all ? LIMIT_DIAL_FIRST_MS_MAX
-                                                                 : client->options.attempt_ms;
+    return client->addresses.count > 1 && !client->has_tried_all
+               ? LIMIT_DIAL_FIRST_MS_MAX
+               : client_patience_ms(client, LIMIT_DIAL_DOUBLINGS_MAX);
 }
 
 static int client_try(struct bus_client *client)
@@ -450,9 +473,9 @@ static int client_try(struct bus_client *client)
     }
     bus_transfer_begin(&client->dial);
     nng_stream_dialer_dial(client->dialer, client->dial.aio);
+    client->dialled_ms = loop_now_ms(client->options.loop);
     loop_timer_set(client->options.loop, &client->dial_timer,
-                   loop_now_ms(client->options.loop) + client_attempt_ms(client),
-                   client_on_dial_timeout, client);
+                   client->dialled_ms + client_attempt_ms(client), client_on_dial_timeout, client);
     return 0;
 }
 
@@ -483,7 +506,7 @@ static bool client_was_rejected(const struct bus_client *client, int damage)
 static void client_on_end(void *context, int damage)
 {
     struct bus_client *client = context;
-    uint64_t sent_position = bus_stream_sent_position(client->stream);
+    uint64_t sent_position = bus_stream_stop_sending(client->stream);
     client->dial_code = client_was_rejected(client, damage) ? -EKEYREJECTED : 0;
     bus_stream_free(client->stream);
     client->stream = NULL;
@@ -497,7 +520,7 @@ static void client_on_end(void *context, int damage)
 void bus_client_reset(struct bus_client *client)
 {
     if (client->stream)
-        bus_stream_close(client->stream);
+        bus_stream_abort(client->stream);
 }
 
 int bus_client_dial_code(const struct bus_client *client)
@@ -527,7 +550,7 @@ static void client_on_connected(struct bus_client *client, nng_stream *connectio
         return;
     }
     bus_stream_trust(client->stream);
-    client_say_hello(client);
+    client_say_hello(client, loop_now_ms(client->options.loop) - client->dialled_ms);
 }
 
 static void client_on_dialled(struct bus_client *client)

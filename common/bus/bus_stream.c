@@ -135,6 +135,8 @@ struct bus_stream {
     size_t sent;                 /* bytes of `sending` that were sent */
     uint64_t written_bytes;      /* total of this connection */
     uint64_t position;           /* the end of the last frame */
+    uint64_t sending_position;   /* where the frames in `sending` begin, */
+    uint64_t queued_position;    /* and those in `queued` */
     struct frames queued;
     struct loop_task flush;
     size_t body_bytes_max;
@@ -351,6 +353,8 @@ static void stream_write(struct bus_stream *stream)
         stream->queued = written;
         frames_clear(&stream->queued);
         stream->sent = 0;
+        stream->sending_position = stream->queued_position;
+        stream->queued_position = stream->position - (stream->plain.length - stream->encrypted);
     }
     if (frames_bytes(sending) - stream->sent <= QUICK_BYTES_MAX || stream->is_ipc) {
         stream_send_rest(stream, stream->quick_send);
@@ -540,6 +544,7 @@ static void queue_without_copy(struct bus_stream *stream, struct buffer *body, b
         return;
     frames_clear(&stream->sending);
     stream->sent = 0;
+    stream->sending_position = stream->queued_position;
     *body = stream->sending.rest;
     stream->sending.rest = empty;
 }
@@ -572,6 +577,12 @@ size_t bus_stream_unsent_bytes(struct bus_stream *stream)
     return stream->plain.length - stream->encrypted + stream_unwritten_bytes(stream);
 }
 
+bool bus_stream_is_blocked(struct bus_stream *stream)
+{
+    stream_check_sent(stream);
+    return !transfer_is_idle(&stream->send);
+}
+
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream)
 {
     int kept_bytes = 0; /* bytes that the kernel keeps until the peer has acknowledged them */
@@ -587,14 +598,12 @@ uint64_t bus_stream_position(const struct bus_stream *stream)
     return stream->position;
 }
 
-uint64_t bus_stream_sent_position(const struct bus_stream *stream)
+/* TLS records are longer than their content, so their bytes are an upper bound. */
+uint64_t bus_stream_stop_sending(struct bus_stream *stream)
 {
-    if (stream->session) /* written_bytes counts TLS records, not frames */
-        return stream->position;
-    if (transfer_is_idle(&stream->send))
-        return stream->written_bytes;
-    /* nng's thread may complete its write at any moment. */
-    return stream->written_bytes + frames_bytes(&stream->sending) - stream->sent;
+    nng_aio_stop(stream->send.aio); /* nng's thread could complete its write at any moment */
+    stream_check_sent(stream);
+    return MIN(stream->sending_position + stream->sent, stream->queued_position);
 }
 
 const struct cluster_key *bus_stream_key(const struct bus_stream *stream)
@@ -618,6 +627,14 @@ void bus_stream_close(struct bus_stream *stream)
 {
     stream->has_ended = true;
     loop_wakeup_send(stream->options.wakeup);
+}
+
+void bus_stream_abort(struct bus_stream *stream)
+{
+    if (stream->socket_fd >= 0)
+        (void)setsockopt(stream->socket_fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1},
+                         sizeof(struct linger));
+    bus_stream_close(stream);
 }
 
 pid_t bus_stream_peer_pid(const struct bus_stream *stream)

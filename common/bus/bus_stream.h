@@ -84,19 +84,23 @@ const struct cluster_key *bus_stream_key(const struct bus_stream *stream);
 bool bus_stream_is_key_named(const struct bus_stream *stream);
 /* The number of bytes that have not been passed to the kernel yet. */
 size_t bus_stream_unsent_bytes(struct bus_stream *stream);
+/* Whether a write is waiting for the socket. */
+bool bus_stream_is_blocked(struct bus_stream *stream);
 /* The number of bytes that the peer's kernel has received. If the socket is unknown: that this
  * kernel has accepted. */
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream);
 /* The total length of all frames so far, including those that were discarded. */
 uint64_t bus_stream_position(const struct bus_stream *stream);
-/* The peer cannot have received a frame that ends after this position. */
-uint64_t bus_stream_sent_position(const struct bus_stream *stream);
+/* During on_end: the peer cannot have received a frame that ends after the returned position. */
+uint64_t bus_stream_stop_sending(struct bus_stream *stream);
 /* When bytes last arrived (loop_now_ms). 0 while the stream does not read because the peer has to
  * read first. */
 uint64_t bus_stream_received_ms(const struct bus_stream *stream);
 /* Ends the stream in a later turn. No further frames are sent or delivered. May be called from
  * on_frame. */
 void bus_stream_close(struct bus_stream *stream);
+/* The same, and the kernel does not go on sending what it has accepted. */
+void bus_stream_abort(struct bus_stream *stream);
 /* Queues the frame. `body` contains its body and may be taken (bus_call), or is NULL. */
 void bus_stream_send(struct bus_stream *stream, const struct frame *frame, struct buffer *body);
 /* Sends the queued frames now instead of at the end of the turn. */

@@ -348,6 +348,20 @@ size_t bus_client_unsent_bytes(const struct bus_client *client)
     return 0;
 }
 
+bool bus_client_is_blocked(const struct bus_client *client)
+{
+    (void)client;
+    return false;
+}
+
+unsigned bus_client_calls_count(const struct bus_client *client)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)
+        count += client->calls[i].fn != NULL;
+    return count;
+}
+
 uint64_t bus_client_delivered_bytes(const struct bus_client *client)
 {
     (void)client;

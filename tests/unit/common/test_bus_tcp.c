@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -151,6 +152,42 @@ START_TEST(test_bus_tcp_client_reconnects_if_its_greeting_is_not_answered)
 }
 END_TEST
 
+/* Returns how many quarters of a second the client waits for the answer to its greeting. */
+static unsigned greeting_quarters(int listener)
+{
+    uint8_t hello[FRAME_HEADER_BYTES + 1];
+    unsigned quarters = 0;
+    int fd = -1;
+    WAIT_UNTIL((fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0, loop_turn(loop, 1));
+    WAIT_FOR(raw_receive(fd, hello, sizeof(hello)));
+    for (; !raw_is_closed(fd); quarters++) {
+        clock_advance_us(250000);
+        for (unsigned turn = 0; turn < 5; turn++)
+            loop_turn(loop, 2);
+    }
+    close(fd);
+    clock_advance_us(1000ull * LIMIT_RECONNECT_TCP_MS_MAX);
+    return quarters;
+}
+
+START_TEST(test_bus_tcp_greeting_gets_more_time_after_each_timeout)
+{
+    start_tcp_loop();
+    int listener = tcp_listen();
+    clock_stop_after_ms(0);
+    start_client();
+    for (unsigned i = 0; i <= LIMIT_GREETING_DOUBLINGS_MAX + 1; i++) {
+        unsigned expected = 4u << MIN(i, LIMIT_GREETING_DOUBLINGS_MAX);
+        unsigned quarters = greeting_quarters(listener);
+        ck_assert_uint_ge(quarters, expected);
+        ck_assert_uint_lt(quarters, 2 * expected);
+    }
+    clock_resume();
+    close(listener);
+    finish();
+}
+END_TEST
+
 /* TCP can connect a client to itself. The client then receives its own HELLO and must close the
  * connection. */
 START_TEST(test_bus_tcp_connection_that_echoes_is_dropped)
@@ -176,4 +213,5 @@ UNIT_MAIN("bus_tcp", test_bus_tcp_restarted_server_is_reached_at_once,
           test_bus_tcp_dial_code_tells_why_connecting_failed,
           test_bus_tcp_client_may_be_freed_at_any_time,
           test_bus_tcp_client_reconnects_if_its_greeting_is_not_answered,
+          test_bus_tcp_greeting_gets_more_time_after_each_timeout,
           test_bus_tcp_connection_that_echoes_is_dropped)

@@ -61,6 +61,29 @@ START_TEST(test_bus_tls_carries_calls)
 }
 END_TEST
 
+/* The calls exceed the socket's buffers, and the server ends after it has read some of them. */
+START_TEST(test_bus_tls_tells_which_calls_were_not_sent)
+{
+    enum { CALLS = 48, BODY_BYTES = 700000 };
+    static char text[BODY_BYTES + 1];
+    memset(text, 'x', BODY_BYTES);
+    start_encrypted(keys_of(1, 0), keys_of(1, 0));
+    for (unsigned round = 1; round <= 6; round++) {
+        WAIT_FOR(ups == round);
+        gone = not_sent = requests = 0;
+        for (unsigned i = 0; i < CALLS; i++)
+            ck_assert_int_eq(call(TYPE_SILENCE, text, TIMING_PATIENCE_MS), 0);
+        WAIT_FOR(requests >= round - 1);
+        bus_client_reset(client);
+        WAIT_FOR(downs == round && parted == round);
+        ck_assert_uint_ge(gone, requests);
+        ck_assert_uint_gt(not_sent, 0);
+        ck_assert_uint_eq(gone + not_sent, CALLS);
+    }
+    finish();
+}
+END_TEST
+
 /* ---- who may connect ---- */
 
 static const struct {
@@ -185,7 +208,7 @@ START_TEST(test_bus_tls_vanished_server_ends_calls)
         bus_server_free(server);
         tls = &server_tls;
         start_server(11 + round);
-        WAIT_FOR(gone == round);
+        WAIT_FOR(gone + not_sent == round);
     }
     finish();
 }
@@ -390,4 +413,5 @@ UNIT_MAIN("bus_tls", test_bus_tls_carries_calls, test_bus_tls_accepts_every_key_
           test_bus_tls_reads_on_when_the_session_keys_change,
           test_bus_tls_strangers_are_disconnected, test_bus_tls_key_changes_without_losing_calls,
           test_bus_tls_removed_key_ends_connections,
-          test_bus_tls_rejection_holds_until_the_next_result)
+          test_bus_tls_rejection_holds_until_the_next_result,
+          test_bus_tls_tells_which_calls_were_not_sent)
