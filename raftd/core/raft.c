@@ -43,6 +43,7 @@ static raft_handler *const handlers[] = {
     [RAFT_ON_UNREACHABLE] = raft_on_unreachable,
     [RAFT_ON_MEMBER_GONE] = raft_on_member_gone,
     [RAFT_ON_BYTES_ARRIVED] = raft_on_bytes_arrived,
+    [RAFT_ON_ENTRIES_LATE] = raft_on_entries_late,
 };
 
 void raft_step(struct raft *raft, const struct raft_event *event, struct raft_update *update)

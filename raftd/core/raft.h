@@ -81,6 +81,7 @@ enum raft_event_type {
     RAFT_ON_UNREACHABLE,   /* the connection to `member` was lost, with all messages in flight */
     RAFT_ON_MEMBER_GONE,   /* the process of `member` has ended */
     RAFT_ON_BYTES_ARRIVED, /* `member` is receiving bytes of an entry or snapshot */
+    RAFT_ON_ENTRIES_LATE,  /* the connection to `member` still carries entries that were sent */
 };
 
 struct raft_event {

@@ -60,7 +60,8 @@ raft_handler raft_on_append, raft_on_heartbeat, raft_on_snapshot;
 
 /* replication.c */
 raft_handler raft_on_append_reply, raft_on_heartbeat_reply;
-raft_handler raft_on_sent, raft_on_snapshot_sent, raft_on_bytes_arrived, raft_on_unreachable;
+raft_handler raft_on_sent, raft_on_snapshot_sent;
+raft_handler raft_on_bytes_arrived, raft_on_entries_late, raft_on_unreachable;
 
 /* reads.c */
 void round_open(struct raft *raft, struct raft_update *update);

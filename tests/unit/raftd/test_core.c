@@ -243,7 +243,7 @@ static void install_snapshot(uint64_t index, uint64_t term,
 static void any_own_event(void)
 {
     static const enum raft_event_type reports[] = {RAFT_ON_UNREACHABLE, RAFT_ON_BYTES_ARRIVED,
-                                                   RAFT_ON_MEMBER_GONE};
+                                                   RAFT_ON_ENTRIES_LATE, RAFT_ON_MEMBER_GONE};
     static struct raft_configuration configuration;
     struct raft_message message;
     enum raft_send next;
@@ -269,7 +269,7 @@ static void any_own_event(void)
         step((struct raft_event){.type = RAFT_ON_TRANSFER, .member = member});
         return;
     case 5:
-        step((struct raft_event){.type = reports[chance_below(3)], .member = member});
+        step((struct raft_event){.type = reports[chance_below(4)], .member = member});
         return;
     case 6:
         if (durable > raft.terms.base_index)

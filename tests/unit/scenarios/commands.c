@@ -305,6 +305,12 @@ static const char *on_receiving(struct scenario *scenario, const struct words *w
                        "receiving FROM TO");
 }
 
+static const char *on_late(struct scenario *scenario, const struct words *words)
+{
+    return of_a_member(scenario, words, RAFT_ON_ENTRIES_LATE,
+                       "sees that entries are on their way to", "late FROM TO");
+}
+
 /* ---- disks and snapshots ---- */
 
 static const char *on_disk(struct scenario *scenario, const struct words *words)
@@ -514,6 +520,7 @@ static const struct {
     {"unreachable", on_unreachable},
     {"gone", on_gone},
     {"receiving", on_receiving},
+    {"late", on_late},
     {"disk", on_disk},
     {"saves", on_saves},
     {"persist", on_persist},

@@ -17,6 +17,7 @@ foreach name : [
   'figure8',
   'figure8_committed',
   'large_packets',
+  'late_entries',
   'leader_gone',
   'lost_probe',
   'members_add',
