@@ -26,6 +26,7 @@ struct fetch {
     struct buffer body;
     char error[CURL_ERROR_SIZE];
     uint64_t lookup_ms, slow_until_ms; /* see status_ms_max */
+    unsigned timeouts;                 /* of the seed itself; see status_ms_max */
     bool has_socket, has_lookup_timed_out;
     bool is_running;
 };
@@ -221,7 +222,9 @@ static uint64_t status_ms_max(const struct seeds *seeds, struct fetch *fetch)
         fetch->slow_until_ms = now_ms + SEEDS_SLOW_PERIOD_MS;
     fetch->lookup_ms =
         now_ms < fetch->slow_until_ms ? MAX(fetch->lookup_ms, SEEDS_LOOKUP_MS_MIN) : 0;
-    return answer_ms + fetch->lookup_ms;
+    fetch->timeouts %= SEEDS_PATIENT_PERIOD;
+    return (answer_ms << (fetch->timeouts <= SEEDS_DOUBLINGS_MAX ? fetch->timeouts : 0)) +
+           fetch->lookup_ms;
 }
 
 static bool has_reason(const cJSON *problem, const char *code)
@@ -518,6 +521,7 @@ static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
     long http_status = fetch_status(fetch, code), sent = 0; /* perhaps on an earlier socket */
     (void)curl_easy_getinfo(fetch->easy, CURLINFO_REQUEST_SIZE, &sent);
     fetch->has_lookup_timed_out = code == CURLE_OPERATION_TIMEDOUT && !fetch->has_socket && !sent;
+    fetch->timeouts += code == CURLE_OPERATION_TIMEDOUT && !fetch->has_lookup_timed_out;
     cJSON *answer = cJSON_ParseWithLength((const char *)fetch->body.bytes, fetch->body.length);
     seeds->answers[seed] =
         answer_read(http_status == 200 ? answer : NULL, &seeds->config, seeds->options.instance);

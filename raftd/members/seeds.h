@@ -32,6 +32,10 @@
 #define SEEDS_MEMBER_PERIOD_MS 10000u /* of a node that has a cluster and knows its leader */
 /* A seed that takes longer counts as silent. */
 #define SEEDS_ANSWER_MS_MAX(election_ms) timeouts_silence_ms(election_ms)
+/* It may be far away, so its time doubles after each timeout, and stays while it answers. But a dead seed
+ * delays every round. So after the last doubling, it has the first limit until the period of timeouts ends. */
+#define SEEDS_DOUBLINGS_MAX 2u
+#define SEEDS_PATIENT_PERIOD 16u
 /* The additional time for each lookup of a name that was resolved slowly, and for how long it applies. It
  * doubles while it is too short: each name server that is down costs 5 s for each search domain. */
 #define SEEDS_LOOKUP_MS_MIN 10000u

@@ -108,6 +108,31 @@ class Outage(Case):
         self.assertEqual(request(cluster.nodes[1].http, "PUT /kv/k")[0], 503)
 
 
+class DefaultTimeouts(Case):
+    """Round trips of more than half the election timeout, so that connecting takes longer than that."""
+
+    def test_members_connect_again(self) -> None:
+        cluster = self.cluster(3)
+        link = Link(cluster.nodes[2])
+        cluster.start()
+        cluster.kill(2)
+        link.set_round_trip(0.55)
+        cluster.revive(2)
+        cluster.wait_until_healthy()
+
+    def test_node_joins_through_a_far_seed(self) -> None:
+        cluster = self.cluster(1)
+        seed = cluster.nodes[0]
+        link = Link(seed)
+        far_host = seed.settings["raft_advertise_addr"].partition(":")[0]
+        seed.start()
+        link.set_round_trip(0.55)
+        added = cluster.add(host=HOST, seeds=f"http://{far_host}:{port_of(seed.http)}", bootstrap="false")
+        Link(added, 0.55)
+        added.spawn()
+        seed.wait_until("the second voter", lambda: seed.voters() == 2)
+
+
 class GreatDistance(Case):
     def test_cluster_forms_and_changes_with_round_trips_above_a_second(self) -> None:
         cluster = self.cluster(3, heartbeat_interval="1200ms", election_timeout="12s")
