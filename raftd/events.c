@@ -209,9 +209,15 @@ void events_on_connected(struct raftd *raftd, uint64_t number)
     loop_timer_cancel(raftd->loop, &raftd->health.timer); /* the member gets a report at once */
 }
 
+void events_on_silent(struct raftd *raftd, uint64_t number)
+{
+    router_on_silent(raftd->router, number);
+    seeds_search(raftd->seeds);
+}
+
 void events_on_disconnected(struct raftd *raftd, uint64_t number)
 {
-    consensus_on_disconnected(raftd->consensus, number);
+    consensus_on_transport(raftd->consensus, RAFT_ON_UNREACHABLE, number);
     seeds_search(raftd->seeds);
 }
 
@@ -222,7 +228,12 @@ void events_on_process_ended(struct raftd *raftd, uint64_t number)
 
 void events_on_bytes_arrived(struct raftd *raftd, uint64_t number)
 {
-    consensus_on_bytes_arrived(raftd->consensus, number);
+    consensus_on_transport(raftd->consensus, RAFT_ON_BYTES_ARRIVED, number);
+}
+
+void events_on_entries_late(struct raftd *raftd, uint64_t number)
+{
+    consensus_on_transport(raftd->consensus, RAFT_ON_ENTRIES_LATE, number);
 }
 
 void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state)

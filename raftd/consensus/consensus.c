@@ -467,11 +467,10 @@ void consensus_sent(struct consensus *consensus, uint64_t member, uint32_t count
                    (struct raft_event){.type = RAFT_ON_SENT, .member = member, .count = count});
 }
 
-void consensus_on_disconnected(struct consensus *consensus, uint64_t member)
+void consensus_on_transport(struct consensus *consensus, enum raft_event_type type, uint64_t member)
 {
     if (consensus->phase == PHASE_RUNNING)
-        consensus_step(consensus,
-                       (struct raft_event){.type = RAFT_ON_UNREACHABLE, .member = member});
+        consensus_step(consensus, (struct raft_event){.type = type, .member = member});
 }
 
 void consensus_on_process_ended(struct consensus *consensus, uint64_t member)
@@ -481,13 +480,6 @@ void consensus_on_process_ended(struct consensus *consensus, uint64_t member)
     if (consensus->phase == PHASE_RUNNING)
         consensus_step(consensus,
                        (struct raft_event){.type = RAFT_ON_MEMBER_GONE, .member = member});
-}
-
-void consensus_on_bytes_arrived(struct consensus *consensus, uint64_t member)
-{
-    if (consensus_is_leader(consensus))
-        consensus_step(consensus,
-                       (struct raft_event){.type = RAFT_ON_BYTES_ARRIVED, .member = member});
 }
 
 void consensus_snapshot_sent(struct consensus *consensus, uint64_t member, uint64_t index, bool ok)

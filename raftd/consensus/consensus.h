@@ -184,11 +184,11 @@ void consensus_answer_again(struct consensus *consensus, uint64_t member);
 void consensus_sent(struct consensus *consensus, uint64_t member, uint32_t count);
 /* The clock of another member shows this time now. */
 void consensus_on_clock(struct consensus *consensus, uint64_t member, uint64_t time_ms);
-void consensus_on_disconnected(struct consensus *consensus, uint64_t member);
+/* News of the entries for `member`: RAFT_ON_UNREACHABLE, _BYTES_ARRIVED or _ENTRIES_LATE. */
+void consensus_on_transport(struct consensus *consensus, enum raft_event_type type,
+                            uint64_t member);
 /* The process of `member` has ended. If it was the leader, this node starts an election soon. */
 void consensus_on_process_ended(struct consensus *consensus, uint64_t member);
-/* Entries or a snapshot take long to reach `member`, but their bytes are arriving. */
-void consensus_on_bytes_arrived(struct consensus *consensus, uint64_t member);
 void consensus_snapshot_sent(struct consensus *consensus, uint64_t member, uint64_t index, bool ok);
 
 /* A leader invites this node to its cluster. The node accepts, durably, if it belongs to no

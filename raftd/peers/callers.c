@@ -100,10 +100,11 @@ static struct caller *caller_slot(struct peers *peers, const struct peer_hello *
     return free_slot;
 }
 
+/* Of several connections of a caller, the bus closes the oldest first, which was replaced. */
 static bool is_stranger(void *context, uint32_t slot)
 {
     const struct peers *peers = context;
-    return peers->callers[slot].channel == PEER_INVITATION;
+    return peers->callers[slot].channel == PEER_INVITATION || peers->callers[slot].links_count > 1;
 }
 
 /* Two processes run at the same time if the connected one has sent something well after the first
@@ -170,7 +171,8 @@ static int on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
     code = is_member ? check_copy(peers, caller, &hello, error) : 0;
     if (code)
         return code;
-    if (is_member) /* this connection replaces an older one of the same kind */
+    /* The same process may still expect replies on an older connection, and closes it itself. */
+    if (is_member && caller->boot_epoch != hello.hello.boot_epoch)
         bus_server_drop(peers->server, slot);
     caller->links_count++;
     caller->boot_epoch = hello.hello.boot_epoch;
@@ -206,9 +208,11 @@ static void on_refused(void *context, const char *text)
 
 bool peers_is_calling(const struct peers *peers, uint64_t number)
 {
+    uint64_t now_ms = loop_now_ms(peers->options.loop);
     for (uint32_t i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
         if (peers->callers[i].links_count && peers->callers[i].number == number &&
-            peers->callers[i].channel != PEER_INVITATION)
+            peers->callers[i].channel != PEER_INVITATION &&
+            now_ms - bus_server_received_ms(peers->server, i) <= peers->options.silence_ms)
             return true;
     return false;
 }
@@ -424,7 +428,7 @@ int peers_listen(struct peers *peers, struct error *error)
         .on_disconnected = on_disconnected,
         .is_stranger = is_stranger,
         .on_refused = on_refused,
-        .silence_ms_max = PEERS_BULK_SILENCES * peers->options.silence_ms,
+        .silence_ms_max = PEERS_SILENCES_MAX * peers->options.silence_ms,
         .context = peers,
     };
     bool is_any = !listen.host[0];

@@ -12,8 +12,8 @@ static void change_keys(struct peers *peers)
                 keys->list[0].is_none ? "none" : "key");
     for (uint32_t i = 0; i < PEERS_MAX; i++)
         for (int link = 0; peers->list[i] && link < LINKS; link++)
-            if (peers->list[i]->links[link].client)
-                bus_client_change_key(peers->list[i]->links[link].client);
+            if (peers->list[i]->links[link]->client)
+                bus_client_change_key(peers->list[i]->links[link]->client);
     bus_server_change_keys(peers->server);
 }
 

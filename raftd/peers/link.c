@@ -1,24 +1,38 @@
-/* The two connections to another node: opening them, greeting, and checking them with PING.
+/* The two connections to another node: opening them, greeting, and replacing them.
  *
- * On `control`, an answer must arrive within `silence_ms`; otherwise both connections are closed,
- * because new ones work as soon as the network does. But a snapshot would have to begin again, so
- * `bulk` then stays open for PEERS_BULK_SILENCES times as long. An answer on `bulk` may wait for
- * megabytes of entries. So it has this longer time, and more while bytes are arriving. */
+ * Silence (ping.c) has two kinds of causes. If the network or the peer is only late, the connection
+ * still delivers its calls and their replies, and a new one would take longer. After an outage, TCP
+ * waits ever longer before it retransmits, or a firewall has forgotten the connection; then a new one
+ * works at once. So a silent link stays in use while a spare connects, and the first that answers wins:
+ *
+ *   working --silence--> silent, with a spare --the link answers--> working; the spare is closed
+ *                                             --the spare is up---> the two change places
+ *
+ * A link that was replaced stays open as the spare until its calls have ended. */
 #include "raftd/peers/private.h"
 
-#include "common/clock.h"
 #include "common/limits.h"
 #include "common/logger.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
+static bool link_is_open(const struct peer_link *link)
+{
+    return link->client && bus_client_is_up(link->client);
+}
+
+bool peer_is_open(const struct peer *peer, int link)
+{
+    return peer && !peer->must_reconnect && !peer->is_forgotten && link_is_open(peer->links[link]);
+}
+
+/* A snapshot goes on while `control` is silent, because it may be the cause. */
 bool peer_is_up(const struct peer *peer, int link)
 {
-    return peer && !peer->must_reconnect && !peer->is_forgotten && peer->links[link].client &&
-           bus_client_is_up(peer->links[link].client);
+    return peer_is_open(peer, link) && !peer->links[link]->is_silent &&
+           (!peer->links[CONTROL]->is_silent || peer->number == peer->peers->snapshot_receiver);
 }
 
 /* ---- the greeting of this node ---- */
@@ -83,16 +97,9 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
     return 0;
 }
 
-static void on_up(void *context)
+static void control_on_up(struct peer *peer)
 {
-    struct peer_link *link = context;
-    struct peer *peer = link->peer;
-    peer->counters.connects++;
     peer->counters.is_down = false;
-    link->delivered_bytes = 0;
-    link->has_sent_port = false;
-    if (link != &peer->links[CONTROL])
-        return;
     peer->broken_ms = 0;
     peer->refusal[0] = '\0';
     logger_info("member_up", "node_id=%s address=%s", peer->id, peer->address);
@@ -101,18 +108,56 @@ static void on_up(void *context)
     events_on_connected(peer->peers->options.raftd, peer->number);
 }
 
+static void control_on_down(struct peer *peer)
+{
+    peer->broken_ms = loop_now_ms(peer->peers->options.loop);
+    logger_info("member_down", "node_id=%s address=%s", peer->id, peer->address);
+}
+
+static void replace(struct peer_link *link)
+{
+    struct peer *peer = link->peer;
+    peer->links[link->kind] = peer->spares[link->kind];
+    peer->spares[link->kind] = link;
+    peers_apply_changes_soon(peer->peers);
+    if (link->kind == BULK)
+        events_on_disconnected(peer->peers->options.raftd, peer->number);
+}
+
+static void on_up(void *context)
+{
+    struct peer_link *link = context;
+    struct peer *peer = link->peer;
+    struct peer_link *used = peer->links[link->kind];
+    if (used->is_silent)
+        replace(used);
+    if (link != peer->links[link->kind])
+        return; /* the link in use has answered first */
+    peer->counters.connects++;
+    peer->counters.is_down = false;
+    link->pings = (struct peer_pings){0};
+    link->has_sent_port = false;
+    if (link->kind == CONTROL)
+        control_on_up(peer);
+}
+
 static void on_down(void *context)
 {
     struct peer_link *link = context;
     struct peer *peer = link->peer;
-    if (link == &peer->links[BULK]) {
-        events_on_disconnected(peer->peers->options.raftd, peer->number);
-    } else {
-        peer->broken_ms = loop_now_ms(peer->peers->options.loop);
-        peer->queued.length = 0;
-        logger_info("member_down", "node_id=%s address=%s", peer->id, peer->address);
+    if (link != peer->links[link->kind]) {
+        peers_apply_changes_soon(peer->peers); /* before it connects again */
+        return;
     }
-    if (!peer_is_up(peer, CONTROL) && !peer_is_up(peer, BULK)) /* no call would be lost */
+    if (link->is_silent)
+        replace(link);
+    else if (link->kind == BULK)
+        events_on_disconnected(peer->peers->options.raftd, peer->number);
+    else
+        control_on_down(peer);
+    if (link->kind == CONTROL)
+        peer->queued.length = 0;
+    if (!peer_is_open(peer, CONTROL) && !peer_is_open(peer, BULK)) /* no call would be lost */
         peer_update_greeting(peer);
 }
 
@@ -123,59 +168,136 @@ static void on_dial_failed(void *context, int code)
     struct peer_link *link = context;
     struct peer *peer = link->peer;
     peer->counters.is_down = code == -ECONNREFUSED;
-    if (link != &peer->links[CONTROL] || !peer->broken_ms || code != -ECONNREFUSED ||
+    if (link->kind != CONTROL || !peer->broken_ms || code != -ECONNREFUSED ||
         peers_is_calling(peer->peers, peer->number))
         return;
     peer->broken_ms = 0;
     events_on_process_ended(peer->peers->options.raftd, peer->number);
 }
 
-void peer_disconnect(struct peer *peer)
-{
-    for (int i = 0; i < LINKS; i++) {
-        bus_client_retire(peer->links[i].client);
-        peer->links[i] = (struct peer_link){0};
-    }
-}
+/* ---- opening and closing ---- */
 
-void peer_connect(struct peer *peer)
+static void link_open(struct peer_link *link, struct peer *peer, int kind)
 {
     struct peers *peers = peer->peers;
     char url[LIMIT_URL_BYTES_MAX], reason[ERROR_TEXT_BYTES + 8];
     struct error error = {""};
+    struct buffer hello = {0};
     peers_url(url, peer->address);
+    peers_hello(peers, kind == CONTROL ? PEER_CONTROL : PEER_BULK, peer->number, peers->boot_epoch,
+                &hello);
+    struct bus_client_options options = {
+        .loop = peers->options.loop,
+        .url = url,
+        .attempt_ms = peers->options.silence_ms,
+        .hello = hello.bytes,
+        .hello_bytes = hello.length,
+        .tls = peers_tls(peers),
+        .on_welcome = on_welcome,
+        .on_refused = on_refused,
+        .on_up = on_up,
+        .on_down = on_down,
+        .on_dial_failed = on_dial_failed,
+        .context = link,
+    };
+    *link = (struct peer_link){.peer = peer, .kind = kind};
+    if (bus_client_new(&link->client, &options, &error))
+        logger_error("member_not_dialled", "node_id=%s reason=%s", peer->id,
+                     logger_quoted(reason, sizeof(reason), error.text));
+    buffer_free(&hello);
+}
+
+/* What the kernel still has for a silent link would only compete with its successor. */
+static void link_close(struct peer_link *link)
+{
+    if (link->is_silent)
+        bus_client_reset(link->client);
+    bus_client_retire(link->client);
+    *link = (struct peer_link){0};
+}
+
+void peer_connect(struct peer *peer)
+{
     peer->is_greeted_as_member = peer->is_member;
+    for (int i = 0; i < LINKS; i++)
+        link_open(peer->links[i], peer, i);
+}
+
+void peer_disconnect(struct peer *peer)
+{
     for (int i = 0; i < LINKS; i++) {
-        struct peer_link *link = &peer->links[i];
-        struct buffer hello = {0};
-        peers_hello(peers, i == CONTROL ? PEER_CONTROL : PEER_BULK, peer->number, peers->boot_epoch,
-                    &hello);
-        struct bus_client_options options = {
-            .loop = peers->options.loop,
-            .url = url,
-            .attempt_ms = peers->options.silence_ms,
-            .hello = hello.bytes,
-            .hello_bytes = hello.length,
-            .tls = peers_tls(peers),
-            .on_welcome = on_welcome,
-            .on_refused = on_refused,
-            .on_up = on_up,
-            .on_down = on_down,
-            .on_dial_failed = on_dial_failed,
-            .context = link,
-        };
-        *link = (struct peer_link){.peer = peer};
-        if (bus_client_new(&link->client, &options, &error))
-            logger_error("member_not_dialled", "node_id=%s reason=%s", peer->id,
-                         logger_quoted(reason, sizeof(reason), error.text));
-        buffer_free(&hello);
+        link_close(peer->spares[i]);
+        link_close(peer->links[i]);
     }
+}
+
+void peer_close_unused(struct peer *peer)
+{
+    for (int i = 0; i < LINKS; i++) {
+        struct peer_link *spare = peer->spares[i];
+        bool has_calls =
+            link_is_open(spare) && bus_client_calls_count(spare->client) > spare->pings.count;
+        if (spare->client && !has_calls && !peer->links[i]->is_silent)
+            link_close(spare);
+    }
+}
+
+/* ---- silence ---- */
+
+void peer_link_on_silent(struct peer_link *link)
+{
+    struct peer *peer = link->peer;
+    link_close(peer->spares[link->kind]);
+    link_open(peer->spares[link->kind], peer, link->kind);
+    if (!peer->spares[link->kind]->client) {
+        bus_client_reset(link->client);
+        return;
+    }
+    link->is_silent = true;
+    if (link->kind != CONTROL)
+        return;
+    logger_warning("member_silent", "node_id=%s address=%s", peer->id, peer->address);
+    peer->counters.round_trip_us = 0;
+    control_on_down(peer);
+    events_on_silent(peer->peers->options.raftd, peer->number);
+}
+
+void peer_link_on_alive(struct peer_link *link)
+{
+    if (!link->is_silent)
+        return;
+    link->is_silent = false;
+    peers_apply_changes_soon(link->peer->peers);
+    if (link->kind == CONTROL)
+        control_on_up(link->peer);
+}
+
+void peers_abandon(struct peers *peers, uint64_t number)
+{
+    struct peer *peer = peers_find(peers, number);
+    for (int i = 0; peer && i < LINKS; i++) {
+        if (peer_is_open(peer, i) && !peer_is_up(peer, i))
+            bus_client_reset(peer->links[i]->client);
+        if (peer->spares[i]->is_silent)
+            bus_client_reset(peer->spares[i]->client);
+    }
+}
+
+void peers_set_snapshot_receiver(struct peers *peers, uint64_t number)
+{
+    peers->snapshot_receiver = number;
+}
+
+int peer_dial_code(const struct peer *peer)
+{
+    const struct peer_link *link = peer->links[CONTROL];
+    const struct bus_client *client = (link->is_silent ? peer->spares[CONTROL] : link)->client;
+    return client ? bus_client_dial_code(client) : 0;
 }
 
 void peer_log_absence(struct peer *peer, uint64_t now_ms)
 {
-    const struct bus_client *client = peer->links[CONTROL].client;
-    int code = client ? bus_client_dial_code(client) : 0;
+    int code = peer_dial_code(peer);
     if (peer_is_up(peer, CONTROL))
         peer->up_ms = now_ms;
     if (!peer->up_ms || now_ms - peer->up_ms < PEERS_ABSENCE_MS || peer->refusal[0])
@@ -183,147 +305,4 @@ void peer_log_absence(struct peer *peer, uint64_t now_ms)
     peer->up_ms = 0;
     logger_warning("member_unreachable", "node_id=%s address=%s reason=\"%s\"", peer->id,
                    peer->address, code ? strerror(-code) : "no answer");
-}
-
-/* ---- pings ---- */
-
-/* This process was stopped for a while, so the answer may have arrived without being read. */
-static bool was_paused(const struct peer_link *link)
-{
-    return loop_now_ms(link->peer->peers->options.loop) > link->ping_due_ms + PEERS_PING_MS;
-}
-
-static void on_control_silent(struct peer *peer)
-{
-    logger_warning("member_silent", "node_id=%s address=%s", peer->id, peer->address);
-    peer->counters.round_trip_us = 0;
-    bus_client_reset(peer->links[CONTROL].client);
-    if (peer->links[BULK].client && peer->number != peer->peers->snapshot_receiver)
-        bus_client_reset(peer->links[BULK].client);
-}
-
-static uint64_t silence_ms_of(const struct peer_link *link)
-{
-    uint64_t silence_ms = link->peer->peers->options.silence_ms;
-    return link == &link->peer->links[BULK] ? PEERS_BULK_SILENCES * silence_ms : silence_ms;
-}
-
-static void on_bulk_silent(struct peer *peer)
-{
-    struct peer_link *link = &peer->links[BULK];
-    logger_warning("member_silent", "node_id=%s address=%s connection=bulk", peer->id,
-                   peer->address);
-    bus_client_reset(link->client);
-}
-
-static void note_round_trip(struct peer *peer, uint64_t us)
-{
-    peer->counters.round_trip_us = us;
-    histogram_add(&peer->round_trips, us);
-    peer->slow_pings = us > PEERS_NEAR_US_MAX ? MIN(peer->slow_pings + 1, PEERS_FAR_PINGS) : 0;
-}
-
-static void on_pong(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
-{
-    struct peer_link *link = context;
-    struct peer *peer = link->peer;
-    uint64_t sent_us = link->ping_us;
-    bool is_control = link == &peer->links[CONTROL];
-    (void)body;
-    link->ping_us = 0;
-    if (end == BUS_REPLIED && type == PROTO_PONG)
-        link->answered_us = sent_us;
-    if (link->answered_us == sent_us && is_control)
-        note_round_trip(peer, clock_monotonic_us() - sent_us);
-    if (end != BUS_TIMED_OUT || was_paused(link))
-        return;
-    if (is_control)
-        on_control_silent(peer);
-    else if (bus_client_delivered_bytes(link->client) == link->ping_delivered_bytes)
-        on_bulk_silent(peer);
-}
-
-static void link_ping(struct peer_link *link)
-{
-    if (link->ping_us)
-        return;
-    link->ping_us = clock_monotonic_us();
-    link->ping_due_ms = loop_now_ms(link->peer->peers->options.loop) + silence_ms_of(link);
-    link->ping_delivered_bytes = bus_client_delivered_bytes(link->client);
-    if (bus_call(link->client, PROTO_PING, NULL, link->ping_due_ms, on_pong, link))
-        link->ping_us = 0;
-}
-
-/* Reports that the bytes of a large entry are arriving. The kernel also takes them for a process that
- * hangs, so they do not keep `bulk` open without `control`. */
-static void bulk_watch(struct peer *peer)
-{
-    struct peer_link *link = &peer->links[BULK];
-    uint64_t now_ms = loop_now_ms(peer->peers->options.loop), before_bytes = link->delivered_bytes;
-    uint64_t delivered_bytes = bus_client_delivered_bytes(link->client);
-    if (delivered_bytes > before_bytes)
-        link->delivered_bytes = delivered_bytes;
-    if (delivered_bytes >= before_bytes + PEERS_ARRIVED_BYTES_MIN)
-        events_on_bytes_arrived(peer->peers->options.raftd, peer->number);
-    if (peer->number == peer->peers->snapshot_receiver && peer->broken_ms &&
-        now_ms - peer->broken_ms > silence_ms_of(link))
-        on_bulk_silent(peer);
-}
-
-/* The member learns the time before any other message, because it may soon lead (consensus/clock.c). */
-static void send_clock(struct peer *peer)
-{
-    struct buffer body = {0};
-    peer_clock_encode(&body, clock_wall_ms());
-    (void)bus_cast(peer->links[CONTROL].client, PROTO_CLOCK, &body);
-    buffer_free(&body);
-}
-
-static void send_etcd_port(struct peer *peer)
-{
-    struct peer_link *link = &peer->links[CONTROL];
-    if (!link->has_sent_port)
-        link->has_sent_port = !bus_cast(link->client, PROTO_ETCD_PORT,
-                                        peer_etcd_port_message(peer->peers->self.etcd_port));
-}
-
-void peer_ping(struct peer *peer)
-{
-    if (peer_is_up(peer, CONTROL)) {
-        send_clock(peer);
-        send_etcd_port(peer);
-        link_ping(&peer->links[CONTROL]);
-    }
-    if (peer_is_up(peer, BULK)) {
-        link_ping(&peer->links[BULK]);
-        bulk_watch(peer);
-    }
-}
-
-bool peers_may_have_ended(struct peers *peers, uint64_t number, uint64_t since_us)
-{
-    struct peer *peer = peers_find(peers, number);
-    if (!peer_is_up(peer, CONTROL))
-        return peer && peer->broken_ms &&
-               loop_now_ms(peers->options.loop) - peer->broken_ms <
-                   PEERS_REFUSAL_MS_MAX + peer->counters.round_trip_us / 1000;
-    struct peer_link *link = &peer->links[CONTROL];
-    if (link->answered_us >= since_us)
-        return false;
-    link_ping(link);
-    return true;
-}
-
-bool peers_is_far_and_punctual(const struct peers *peers, uint64_t number)
-{
-    const struct peer *peer = peers_find(peers, number);
-    if (!peer || peer->slow_pings < PEERS_FAR_PINGS || !peer_is_up(peer, CONTROL))
-        return false;
-    uint64_t sent_us = peer->links[CONTROL].ping_us;
-    return !sent_us || clock_monotonic_us() - sent_us < 2 * peer->counters.round_trip_us;
-}
-
-void peers_set_snapshot_receiver(struct peers *peers, uint64_t number)
-{
-    peers->snapshot_receiver = number;
 }

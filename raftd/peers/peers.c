@@ -6,6 +6,7 @@
 #include "raftd/peers/private.h"
 
 #include "common/buffer.h"
+#include "common/clock.h"
 #include "common/entropy.h"
 #include "common/limits.h"
 #include "proto/message.h"
@@ -40,6 +41,7 @@ static void peer_apply_change(struct peers *peers, uint32_t slot)
         peer_free(peer);
         return;
     }
+    peer_close_unused(peer);
     if (!peer->must_reconnect)
         return;
     peer_disconnect(peer);
@@ -59,7 +61,7 @@ static void apply_changes(void *context)
         peers_set_members(peers, &peers->members);
 }
 
-static void apply_changes_soon(struct peers *peers)
+void peers_apply_changes_soon(struct peers *peers)
 {
     loop_timer_set(peers->options.loop, &peers->change_timer, loop_now_ms(peers->options.loop),
                    apply_changes, peers);
@@ -68,7 +70,7 @@ static void apply_changes_soon(struct peers *peers)
 void peer_reconnect(struct peer *peer)
 {
     peer->must_reconnect = true;
-    apply_changes_soon(peer->peers);
+    peers_apply_changes_soon(peer->peers);
 }
 
 void peer_update_greeting(struct peer *peer)
@@ -89,9 +91,9 @@ static void peer_change_address(struct peer *peer, const char *address)
 /* An attempt that has not failed yet gets time to connect and to greet. */
 static uint64_t address_ms_max(const struct peer *peer)
 {
-    const struct bus_client *client = peer->links[CONTROL].client;
-    bool has_failed = !client || bus_client_dial_code(client) || peer->refusal[0];
-    return has_failed ? PEERS_ADDRESS_MS : 2 * peer->peers->options.silence_ms;
+    bool has_failed = !peer->links[CONTROL]->client || peer_dial_code(peer) || peer->refusal[0];
+    return has_failed ? PEERS_ADDRESS_MS
+                      : PEERS_GREETING_SILENCES * peer->peers->options.silence_ms;
 }
 
 /* The address in the membership may be old, and the address that a member advertises may be wrong.
@@ -133,6 +135,8 @@ static void tick(void *context)
         if (!peer)
             continue;
         has_any = true;
+        peer_close_unused(peer);
+        peer_watch_silence(peer);
         peer_ping(peer);
         peer_watch_address(peer, now_ms);
         peer_log_absence(peer, now_ms);
@@ -140,7 +144,7 @@ static void tick(void *context)
             peer->called_ms = now_ms;
         if (!peer->is_member && now_ms - peer->called_ms > PEERS_UNLISTED_MS_MAX) {
             peer->is_forgotten = true;
-            apply_changes_soon(peers);
+            peers_apply_changes_soon(peers);
         }
     }
     if (has_any) /* without peers, no timer is needed */
@@ -162,6 +166,10 @@ static struct peer *peer_new(struct peers *peers, uint64_t number)
     peer->peers = peers;
     peer->number = number;
     peer->called_ms = peer->up_ms = now_ms;
+    for (int i = 0; i < LINKS; i++) {
+        peer->links[i] = &peer->slots[i];
+        peer->spares[i] = &peer->slots[LINKS + i];
+    }
     if (!loop_timer_is_set(&peers->tick_timer))
         loop_timer_set(peers->options.loop, &peers->tick_timer, now_ms + PEERS_PING_MS, tick,
                        peers);
@@ -204,7 +212,7 @@ static void request_slot(struct peers *peers)
     if (oldest)
         oldest->is_forgotten = true;
     peers->lacks_slot = true;
-    apply_changes_soon(peers);
+    peers_apply_changes_soon(peers);
 }
 
 static void peer_set_member(struct peers *peers, uint64_t number, const struct raft_server *server,
@@ -279,7 +287,7 @@ void peers_set_members(struct peers *peers, const struct membership *membership)
             peer_set_unlisted(peer);
         if (peer && peer->number == peers->self.number) {
             peer->is_forgotten = true;
-            apply_changes_soon(peers);
+            peers_apply_changes_soon(peers);
         }
     }
     peers->members = *membership;
@@ -298,8 +306,8 @@ void peers_send(struct peers *peers, const struct raft_message *message)
     struct peer *peer = peers_find(peers, message->to);
     if (!peer)
         return; /* not a member any more */
-    bool has_space = peer_is_up(peer, CONTROL) &&
-                     bus_client_unsent_bytes(peer->links[CONTROL].client) + peer->queued.length <
+    bool has_space = peer_is_open(peer, CONTROL) &&
+                     bus_client_unsent_bytes(peer->links[CONTROL]->client) + peer->queued.length <
                          LIMIT_PEER_CONTROL_BYTES_MAX;
     peer->counters.messages_sent += has_space;
     peer->counters.messages_dropped += !has_space;
@@ -314,7 +322,7 @@ void peers_send(struct peers *peers, const struct raft_message *message)
 static int cast_on(struct peer *peer, int link, uint16_t type, struct buffer *body)
 {
     size_t length = body->length;
-    int code = bus_cast(peer->links[link].client, type, body);
+    int code = bus_cast(peer->links[link]->client, type, body);
     peer->counters.bytes_sent += code ? 0 : length;
     return code;
 }
@@ -328,7 +336,7 @@ void peers_flush(struct peers *peers)
         struct peer *peer = peers->list[i];
         if (!peer || !peer->queued.length)
             continue;
-        if (peer_is_up(peer, CONTROL))
+        if (peer_is_open(peer, CONTROL))
             (void)cast_on(peer, CONTROL, PROTO_RAFT, &peer->queued);
         buffer_clear(&peer->queued, LIMIT_PEER_CONTROL_BYTES_MAX);
     }
@@ -353,7 +361,13 @@ bool peers_may_send(const struct peers *peers, uint64_t number)
 {
     const struct peer *peer = peers_find(peers, number);
     return peer_is_up(peer, BULK) &&
-           bus_client_unsent_bytes(peer->links[BULK].client) < LIMIT_PEER_UNSENT_BYTES_MAX;
+           bus_client_unsent_bytes(peer->links[BULK]->client) < LIMIT_PEER_UNSENT_BYTES_MAX;
+}
+
+bool peers_is_blocked(const struct peers *peers, uint64_t number)
+{
+    const struct peer *peer = peers_find(peers, number);
+    return peer_is_up(peer, BULK) && bus_client_is_blocked(peer->links[BULK]->client);
 }
 
 bool peers_send_entries(struct peers *peers, uint64_t number, struct buffer *entries)
@@ -363,6 +377,7 @@ bool peers_send_entries(struct peers *peers, uint64_t number, struct buffer *ent
     if (!peers_may_send(peers, number) || cast_on(peer, BULK, PROTO_ENTRIES, entries))
         return false;
     peer->counters.entries_sent += count;
+    peer->links[BULK]->entries_us = clock_monotonic_us();
     return true;
 }
 
@@ -379,7 +394,7 @@ static int call_on(struct peers *peers, uint64_t number, int link, uint16_t type
     /* The caller may need the body again. */
     struct buffer copied = {.bytes = body->bytes, .length = body->length};
     int code = peer_is_up(peer, link)
-                   ? bus_call(peer->links[link].client, type, &copied, deadline_ms, fn, context)
+                   ? bus_call(peer->links[link]->client, type, &copied, deadline_ms, fn, context)
                    : BUS_DOWN;
     if (!code)
         peer->counters.bytes_sent += body->length;
@@ -390,8 +405,9 @@ int peers_call(struct peers *peers, uint64_t number, uint16_t type, const struct
                uint64_t deadline_ms, bus_reply_fn *fn, void *context)
 {
     const struct peer *peer = peers_find(peers, number);
-    if (peer_is_up(peer, BULK) && body->length + bus_client_unsent_bytes(peer->links[BULK].client) >
-                                      LIMIT_UNCOMMITTED_BYTES_MAX)
+    if (peer_is_up(peer, BULK) &&
+        body->length + bus_client_unsent_bytes(peer->links[BULK]->client) >
+            LIMIT_UNCOMMITTED_BYTES_MAX)
         return BUS_FULL;
     return call_on(peers, number, BULK, type, body, deadline_ms, fn, context);
 }
@@ -405,8 +421,8 @@ int peers_call_small(struct peers *peers, uint64_t number, uint16_t type, const 
 static void cast_control(struct peers *peers, uint64_t number, uint16_t type, struct buffer *body)
 {
     struct peer *peer = peers_find(peers, number);
-    if (peer_is_up(peer, CONTROL) &&
-        bus_client_unsent_bytes(peer->links[CONTROL].client) < LIMIT_PEER_CONTROL_BYTES_MAX)
+    if (peer_is_open(peer, CONTROL) &&
+        bus_client_unsent_bytes(peer->links[CONTROL]->client) < LIMIT_PEER_CONTROL_BYTES_MAX)
         (void)cast_on(peer, CONTROL, type, body);
     buffer_free(body);
 }
@@ -471,14 +487,14 @@ struct peers_counters peers_counters(const struct peers *peers, uint64_t number)
     counters = peer->counters;
     counters.is_connected = peer_is_up(peer, CONTROL) && peer_is_up(peer, BULK);
     counters.is_encrypted = counters.is_connected &&
-                            bus_client_is_encrypted(peer->links[CONTROL].client) &&
-                            bus_client_is_encrypted(peer->links[BULK].client);
+                            bus_client_is_encrypted(peer->links[CONTROL]->client) &&
+                            bus_client_is_encrypted(peer->links[BULK]->client);
     counters.is_refused = peer->refusal[0] && !peer_is_up(peer, CONTROL);
     counters.is_empty =
         counters.is_refused && reason_is(reason_peer_without_cluster, "", peer->refusal);
     for (int i = 0; i < LINKS; i++)
-        if (peer->links[i].client)
-            counters.bytes_unsent += bus_client_unsent_bytes(peer->links[i].client);
+        if (peer->links[i]->client)
+            counters.bytes_unsent += bus_client_unsent_bytes(peer->links[i]->client);
     return counters;
 }
 
@@ -519,8 +535,8 @@ void peers_free(struct peers *peers)
     peers_invite_free(peers);
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
         struct peer *peer = peers->list[i];
-        for (int link = 0; peer && link < LINKS; link++)
-            bus_client_free(peer->links[link].client);
+        for (int link = 0; peer && link < 2 * LINKS; link++)
+            bus_client_free(peer->slots[link].client);
         if (peer)
             buffer_free(&peer->queued);
         free(peer);

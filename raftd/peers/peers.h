@@ -26,9 +26,9 @@
  * With a cluster_key_file, only nodes that have the key can connect, and all messages are encrypted
  * (common/bus/tls.h).
  *
- * After a partition, TCP would wait for minutes. So a connection on which no answer to a PING
- * arrives within `silence_ms` is closed and opened again (link.c), and an incoming connection is
- * closed if nothing arrives for PEERS_BULK_SILENCES times as long.
+ * A member that answers no PING for `silence_ms` is silent: it counts as disconnected, and gets no
+ * calls. But it may only be late, so its connections stay open until new ones work (link.c), or for
+ * PEERS_SILENCES_MAX times as long. An incoming connection is closed after that time, too.
  *
  * Members can move. If one cannot be reached at the address in the membership, this node also tries
  * the address from its last greeting, or the one that a seed or another member has reported since.
@@ -48,13 +48,15 @@
 #include "raftd/disk/membership.h"
 
 #define PEERS_PING_MS 250u
-#define PEERS_BULK_SILENCES 10u /* on `bulk`, an answer may wait for megabytes */
+#define PEERS_PINGS_MAX 16u        /* in flight on a connection; no further one is sent */
+#define PEERS_SILENCES_MAX 10u     /* times `silence_ms`; then a connection is closed */
+#define PEERS_GREETING_SILENCES 4u /* then the member's other address is tried */
 /* If the process has ended, connecting fails within this time and a round trip. */
 #define PEERS_REFUSAL_MS_MAX 100u
 /* A member is far away if so many PINGs in a row have taken longer. A few can be late on a busy machine. */
 #define PEERS_NEAR_US_MAX 10000u
 #define PEERS_FAR_PINGS 8u
-#define PEERS_ARRIVED_BYTES_MIN 4096u /* in PEERS_PING_MS; more than pings and greetings */
+#define PEERS_ARRIVED_BYTES_MIN 4096u /* more than pings and greetings */
 #define PEERS_UNLISTED_MS_MAX 10000u  /* its next greeting makes it known again */
 #define PEERS_ABSENCE_MS 5000u        /* then it is logged that a member cannot be reached */
 #define PEERS_ADDRESS_MS 2000u        /* each of the two addresses is tried at least so long */
@@ -104,15 +106,18 @@ void events_on_addresses(struct raftd *raftd, uint64_t number, const char *raft_
 void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port);
 /* An unlisted node is still connected. Repeated every PEERS_PING_MS. */
 void events_on_unlisted(struct raftd *raftd, uint64_t number);
-/* There is a new `control` connection to a member, so messages to it arrive again. */
+/* `control` is new or no longer silent, so messages to this member arrive again. */
 void events_on_connected(struct raftd *raftd, uint64_t number);
-/* The `bulk` connection to this member was lost, with everything in flight. All calls on it have
- * ended. */
+/* This member has fallen silent. Its calls go on waiting for their replies. */
+void events_on_silent(struct raftd *raftd, uint64_t number);
+/* The `bulk` connection to this member was lost or replaced, so entries in flight may be lost. */
 void events_on_disconnected(struct raftd *raftd, uint64_t number);
 /* The process of this member has ended. */
 void events_on_process_ended(struct raftd *raftd, uint64_t number);
 /* This member is receiving bytes of an entry or snapshot. */
 void events_on_bytes_arrived(struct raftd *raftd, uint64_t number);
+/* Entries for this member are late, but their connection still carries them. */
+void events_on_entries_late(struct raftd *raftd, uint64_t number);
 /* The messages REPORT and DIVERGED. */
 void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state);
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index);
@@ -164,6 +169,10 @@ bool peers_send_entries(struct peers *peers, uint64_t number, struct buffer *ent
 bool peers_may_have_ended(struct peers *peers, uint64_t number, uint64_t since_us);
 /* Whether round trips to this member are long, and no answer to a PING is overdue. */
 bool peers_is_far_and_punctual(const struct peers *peers, uint64_t number);
+/* Ends the calls that wait on silent connections to this member, in a later turn. */
+void peers_abandon(struct peers *peers, uint64_t number);
+/* Whether a call on `bulk` would have to wait on this node, because the socket is full. */
+bool peers_is_blocked(const struct peers *peers, uint64_t number);
 /* A snapshot is being sent to this member (0: to none), so `bulk` outlasts a silence of `control`. */
 void peers_set_snapshot_receiver(struct peers *peers, uint64_t number);
 /* A call on `bulk`. Returns the same as bus_call, and BUS_FULL if more than
@@ -195,7 +204,7 @@ int peers_invite(struct peers *peers, const char *address, const struct invite *
 void peers_invite_free(struct peers *peers);
 
 struct peers_counters {
-    bool is_connected; /* both connections to the member are open */
+    bool is_connected; /* both connections to the member are open, and not silent */
     bool is_encrypted; /* and encrypted */
     bool is_refused;   /* a node answers at its address, but says that it is not this member */
     bool is_empty;     /* because it belongs to no cluster */

@@ -11,17 +11,26 @@
 
 enum { CONTROL, BULK, LINKS };
 
-/* ---- another node (peers.c, link.c) ---- */
+/* ---- another node (peers.c, link.c, ping.c) ---- */
 
+/* One connection. */
 struct peer_link {
     struct peer *peer;
+    int kind;                  /* CONTROL or BULK */
     struct bus_client *client; /* NULL: not connected */
-    uint64_t ping_us;          /* when it was sent; 0: no PING is in flight */
-    uint64_t answered_us;      /* when the last answered PING was sent */
-    uint64_t ping_due_ms;
-    uint64_t ping_delivered_bytes; /* when the PING was sent */
-    uint64_t delivered_bytes;      /* at the last check */
-    bool has_sent_port;            /* ETCD_PORT */
+    bool is_silent;            /* a link that was replaced stays so */
+    bool has_sent_port;        /* ETCD_PORT */
+    struct peer_pings {
+        uint64_t sent_us[PEERS_PINGS_MAX]; /* ring: those in flight, which end in this order */
+        unsigned first, count;
+        uint64_t answered_us;     /* when the last answered one was sent */
+        uint64_t quiet_ms;        /* for how long they have waited without a sign of life */
+        uint64_t counted_ms;      /* up to when that is counted */
+        uint64_t delivered_bytes; /* at the last check, */
+        uint64_t alive_bytes;     /* and when they were last a sign of life */
+        bool is_suspect;          /* `control` has been silent since the last answer */
+    } pings;
+    uint64_t entries_us; /* when ENTRIES was last sent */
 };
 
 struct peer {
@@ -42,21 +51,28 @@ struct peer {
     char refusal[128];                     /* the last reason; each is logged once */
     /* When `control` was last connected; 0: its absence was logged. */
     uint64_t up_ms;
-    uint64_t broken_ms;  /* when `control` was lost; 0: it is connected, or the process has ended */
+    uint64_t
+        broken_ms; /* when `control` was lost or fell silent; 0: it is connected, or the process has ended */
     unsigned slow_pings; /* in a row, up to PEERS_FAR_PINGS */
     uint64_t called_ms;  /* when it was last connected to this node */
     /* A second process with this number, and when it first greeted while the member was connected. */
     uint64_t suspect_epoch, suspect_ms;
-    uint64_t copy_epoch; /* of the last process that was proved to be a copy */
-    struct peer_link links[LINKS];
+    uint64_t copy_epoch;             /* of the last process that was proved to be a copy */
+    struct peer_link *links[LINKS];  /* in use */
+    struct peer_link *spares[LINKS]; /* about to replace a silent link, or replaced (link.c) */
+    struct peer_link slots[2 * LINKS];
     struct buffer queued; /* the RAFT message of this turn */
     struct peers_counters counters;
     struct histogram round_trips;
 };
 
-/* False for NULL. */
+/* Whether messages can be sent, although they may not arrive. False for NULL. */
+bool peer_is_open(const struct peer *peer, int link);
+/* Besides, the peer is not silent. */
 bool peer_is_up(const struct peer *peer, int link);
-/* Closes both connections, and ends their calls. Must not be called from a callback of the bus. */
+/* Why the last attempt to connect `control` has failed, as bus_client_dial_code says. */
+int peer_dial_code(const struct peer *peer);
+/* Closes all connections, and ends their calls. Must not be called from a callback of the bus. */
 void peer_disconnect(struct peer *peer);
 void peer_connect(struct peer *peer);
 /* Connects again soon, with a new greeting. May be called anywhere. */
@@ -64,7 +80,17 @@ void peer_reconnect(struct peer *peer);
 /* The same, but only if is_listed has changed. A node with a new disk learns only from this field
  * that its address belongs to this cluster. */
 void peer_update_greeting(struct peer *peer);
+/* Closes the spares that are no longer needed. Must not be called from a callback of the bus. */
+void peer_close_unused(struct peer *peer);
+/* Calls peer_close_unused, and carries out the changes that are marked. May be called anywhere. */
+void peers_apply_changes_soon(struct peers *peers);
+/* Begins to replace a link in use. Must not be called from a callback of the bus. */
+void peer_link_on_silent(struct peer_link *link);
+/* A link in use has shown that it works. */
+void peer_link_on_alive(struct peer_link *link);
+/* Call every PEERS_PING_MS, after peer_watch_silence. */
 void peer_ping(struct peer *peer);
+void peer_watch_silence(struct peer *peer);
 /* Tells this member which others have moved, and the others whether this one has. */
 void peer_introduce(const struct peer *peer);
 /* Logs once that the peer cannot be reached, and why. */
@@ -131,6 +157,7 @@ struct peer *peers_find(const struct peers *peers, uint64_t number);
 void peers_on_greeting(struct peers *peers, const struct peer_hello *caller);
 /* Whether the membership of this node contains it. */
 bool peers_is_member(const struct peers *peers, uint64_t number);
+/* Whether it has a connection to this node that is not silent. */
 bool peers_is_calling(const struct peers *peers, uint64_t number);
 int peers_listen(struct peers *peers, struct error *error);
 /* Closes the incoming connections of members. */

@@ -22,6 +22,7 @@ struct request {
     struct buffer message; /* a FORWARD that contains `body`; empty: the record is on the stack */
     uint64_t arrived_us;
     uint64_t retry_ms;   /* held: it is not routed again before */
+    uint64_t leader;     /* forwarded: to this member */
     uint64_t entry_term; /* forwarded: of the entries that it creates */
     bool is_superseded;  /* forwarded: a copy is retried, so the reply is ignored */
 };

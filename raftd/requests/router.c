@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* RENEW in flight to the leader. Further ones are held, so that reads and PING, which use the same
  * connection, always find a free call. */
@@ -61,11 +62,15 @@ static uint64_t hold_ms_max(const struct router *router)
     return is_learning ? router->options.config->election_timeout_ms / 4 : election_ms_max(router);
 }
 
-static bool may_hold(const struct router *router, const struct request *request)
+static bool may_hold_for(const struct router *router, const struct request *request, uint64_t ms)
 {
     uint64_t waited_ms = (clock_monotonic_us() - request->arrived_us) / 1000;
-    return router->held_count < ROUTER_HELD_MAX && waited_ms <= hold_ms_max(router) &&
-           waited_ms <= ROUTER_HELD_MS_MAX;
+    return router->held_count < ROUTER_HELD_MAX && waited_ms <= MIN(ms, ROUTER_HELD_MS_MAX);
+}
+
+static bool may_hold(const struct router *router, const struct request *request)
+{
+    return may_hold_for(router, request, hold_ms_max(router));
 }
 
 /* Whether the leader's process may have ended, so that a request that is sent now could not be retried.
@@ -164,7 +169,8 @@ static bool is_refused_by_non_leader(uint16_t type, struct wire_reader body)
     return type == PROTO_REFUSED && wire_get_u16(&body) == PROTO_STATUS_NOT_LEADER;
 }
 
-/* Without a reply, a write may or may not have been applied. It is never sent again (invariant 8). */
+/* Without a reply, a write that has left this node may or may not have been applied. It is never sent
+ * again (invariant 8). */
 static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct request *request = context;
@@ -172,7 +178,8 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
     TAILQ_REMOVE(&router->forwarded, request, link);
     if (request->is_superseded) {
         request_free(request);
-    } else if (end != BUS_REPLIED && rule_of(router, request)->retry != IF_LOST) {
+    } else if (end != BUS_REPLIED && end != BUS_NOT_SENT &&
+               rule_of(router, request)->retry != IF_LOST) {
         refuse(router, request, PROTO_STATUS_UNKNOWN);
     } else if (end != BUS_REPLIED || is_refused_by_non_leader(type, *body)) {
         retry(router, request, PROTO_STATUS_UNAVAILABLE);
@@ -204,8 +211,17 @@ static void forward(struct router *router, struct request *request)
         retry(router, request, PROTO_STATUS_BUSY);
         return;
     }
+    /* In the queue of a full socket, a write would get an unknown outcome, and be sent nevertheless. */
+    if (rule->size == LARGE && rule->retry == IF_REFUSED && peers_is_blocked(peers, leader)) {
+        if (may_hold_for(router, request, ROUTER_HELD_MS_MAX))
+            hold(router, request);
+        else
+            refuse(router, request, PROTO_STATUS_BUSY);
+        return;
+    }
     request = request_keep(request, term);
     request->router = router;
+    request->leader = leader;
     request->entry_term = term;
     int outcome = BUS_DOWN;
     if (rule->retry == IF_LOST || !doubts_leader(router, request))
@@ -309,17 +325,15 @@ static void take_back_returned(struct router *router)
         take_back(router, pop(router->options.returned));
 }
 
-/* The old leader may hang, so requests that may be lost do not wait for its reply. */
-void router_on_role(struct router *router)
+/* The reply to this request may never come, so it is retried if that is safe. Any other one waits for
+ * its reply, unless its leader is both replaced and silent: front ends have only a few writes in
+ * flight, and would send none to the next leader meanwhile. */
+static void doubt_reply(struct router *router, struct request *sent)
 {
-    if (!router->raft->leader && router->leader)
-        router->lost_ms = loop_now_ms(router->options.loop);
-    router->leader = router->raft->leader;
-    for (struct request *sent = TAILQ_FIRST(&router->forwarded); sent;
-         sent = TAILQ_NEXT(sent, link)) {
-        if (sent->is_superseded || rule_of(router, sent)->retry != IF_LOST ||
-            !may_hold(router, sent))
-            continue;
+    if (rule_of(router, sent)->retry != IF_LOST) {
+        if (router->raft->leader && router->raft->leader != sent->leader)
+            peers_abandon(router->options.peers, sent->leader);
+    } else if (!sent->is_superseded) {
         sent->is_superseded = true;
         struct request copy = {.route = sent->route,
                                .type = sent->type,
@@ -327,7 +341,27 @@ void router_on_role(struct router *router)
                                .arrived_us = sent->arrived_us};
         retry(router, &copy, PROTO_STATUS_UNAVAILABLE);
     }
+}
+
+/* The old leader may hang. */
+void router_on_role(struct router *router)
+{
+    if (!router->raft->leader && router->leader)
+        router->lost_ms = loop_now_ms(router->options.loop);
+    router->leader = router->raft->leader;
+    for (struct request *sent = TAILQ_FIRST(&router->forwarded); sent;
+         sent = TAILQ_NEXT(sent, link))
+        if (rule_of(router, sent)->retry != IF_LOST || may_hold(router, sent))
+            doubt_reply(router, sent);
     take_back_returned(router);
+}
+
+void router_on_silent(struct router *router, uint64_t member)
+{
+    for (struct request *sent = TAILQ_FIRST(&router->forwarded); sent;
+         sent = TAILQ_NEXT(sent, link))
+        if (sent->leader == member)
+            doubt_reply(router, sent);
 }
 
 /* A request frees its slot before it is routed, because it may be held again. */

@@ -58,6 +58,8 @@ int router_on_forward(struct router *router, uint64_t from, struct bus_request *
 void router_on_checked(void *router, struct request request);
 /* The role or the leader has changed. Call after the handlers have returned their requests. */
 void router_on_role(struct router *router);
+/* This member has fallen silent. */
+void router_on_silent(struct router *router, uint64_t member);
 /* Routes the returned and the held requests again. Call at turn end. */
 void router_flush(struct router *router);
 /* No request is held or waits for the leader's reply. */

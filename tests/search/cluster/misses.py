@@ -78,9 +78,7 @@ MISSES = [
     ("connections between nodes close after a second of silence", "e554b6de",
      "tests/system/cluster/slow_links.py", "Stalls.test_stall_within_the_election_timeout_closes_no_connection", [
          ("raftd/raftd.c", "timeouts_silence_ms(raftd->config->election_timeout_ms),", "1000,"),
-         ("raftd/peers/link.c",
-          "if (peer->links[BULK].client && peer->number != peer->peers->snapshot_receiver)",
-          "if (peer->links[BULK].client)"),
+         ("raftd/peers/ping.c", "peer->number != peer->peers->snapshot_receiver)", "true)"),
          ("raftd/replication/snapshot_in.c",
           "if (in->from == from && !consensus_raft(in->options.consensus)->leader)", "if (false)"),
      ]),

@@ -7,7 +7,8 @@ endforeach
 # The connections between nodes. The tests that take longest start first, so that the others run beside them.
 peers_nodes = static_library('peers_nodes', 'output.c', 'peers_nodes.c', 'proxy.c', dependencies: [raftd_dep, check],
   implicit_include_directories: false)
-foreach name, priority : {'invite': 0, 'limits': 100, 'members': 40, 'messages': 0, 'reconnect': 60, 'strangers': 80}
+foreach name, priority : {'invite': 0, 'limits': 100, 'members': 40, 'messages': 0, 'reconnect': 60, 'silence': 60,
+  'strangers': 80}
   binary = executable('raftd_test_peers_' + name, 'test_peers_' + name + '.c', link_with: peers_nodes,
     dependencies: [raftd_dep, check], implicit_include_directories: false)
   unit_programs += {'unit/raftd/test_peers_' + name: binary}

@@ -120,6 +120,18 @@ void events_on_bytes_arrived(struct raftd *raftd, uint64_t number)
     node->movements++;
 }
 
+void events_on_entries_late(struct raftd *raftd, uint64_t number)
+{
+    ck_assert_uint_ge(number, FIRST_NUMBER);
+    node_of(raftd)->late_entries++;
+}
+
+void events_on_silent(struct raftd *raftd, uint64_t number)
+{
+    ck_assert_uint_ge(number, FIRST_NUMBER);
+    node_of(raftd)->silences++;
+}
+
 void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state)
 {
     struct node *node = node_of(raftd);
@@ -324,6 +336,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
     call_ends.refused += end == BUS_REPLIED && type == PROTO_REFUSED;
     call_ends.timed_out += end == BUS_TIMED_OUT;
     call_ends.gone += end == BUS_PEER_GONE;
+    call_ends.not_sent += end == BUS_NOT_SENT;
 }
 
 int call_member(unsigned from, unsigned to, const char *text, uint64_t wait_ms)

@@ -28,7 +28,7 @@ struct node {
     uint64_t messages, order_errors, entries, entry_bytes, invites, calls, lost, states, diverged;
     uint64_t copy_reports, claims, removed_index, samples;
     uint64_t gone; /* the member whose process has ended */
-    uint64_t movements;
+    uint64_t movements, late_entries, silences;
     uint64_t seen; /* the member that connected last */
     char seen_address[LIMIT_ADDRESS_BYTES_MAX];
     uint64_t latency_us_max; /* of heartbeats, whose `term` is the time of sending */
@@ -67,6 +67,6 @@ bool send_entries(unsigned from, unsigned to, uint32_t count, size_t bytes);
 
 /* How calls made by call_member have ended. */
 extern struct call_ends {
-    unsigned replied, refused, timed_out, gone;
+    unsigned replied, refused, timed_out, gone, not_sent;
 } call_ends;
 int call_member(unsigned from, unsigned to, const char *text, uint64_t wait_ms);

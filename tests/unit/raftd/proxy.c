@@ -58,7 +58,8 @@ static void pair_close(struct proxy_pair *pair)
 
 static bool is_stalled(const struct proxy_pair *pair)
 {
-    return pair->proxy->mode == PROXY_STALL && pair->carried_bytes > STALL_BYTES;
+    return pair->is_held || pair->proxy->mode == PROXY_DELAY ||
+           (pair->proxy->mode == PROXY_STALL && pair->carried_bytes > STALL_BYTES);
 }
 
 static void end_watch(struct proxy_end *end)
@@ -169,6 +170,22 @@ void proxy_set_mode(struct proxy *proxy, enum proxy_mode mode)
     for (unsigned i = 0; i < PROXY_PAIRS_MAX; i++)
         for (unsigned end = 0; proxy->pairs[i] && end < 2; end++)
             end_watch(&proxy->pairs[i]->ends[end]);
+}
+
+void proxy_hold(struct proxy *proxy, bool is_held)
+{
+    for (unsigned i = 0; i < PROXY_PAIRS_MAX; i++)
+        if (proxy->pairs[i])
+            proxy->pairs[i]->is_held = is_held;
+    proxy_set_mode(proxy, proxy->mode);
+}
+
+unsigned proxy_connections(const struct proxy *proxy)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < PROXY_PAIRS_MAX; i++)
+        count += proxy->pairs[i] != NULL;
+    return count;
 }
 
 static void on_tick(void *context)

@@ -13,6 +13,7 @@ enum proxy_mode {
     PROXY_PASS,
     PROXY_SWALLOW, /* all bytes are lost, but connections stay open and new ones are accepted */
     PROXY_STALL,   /* connections that have transferred many bytes are not read any more */
+    PROXY_DELAY,   /* no connection is read, so its bytes are late */
 };
 
 struct proxy_end {
@@ -28,6 +29,7 @@ struct proxy_end {
 struct proxy_pair {
     struct proxy *proxy;
     uint64_t carried_bytes;
+    bool is_held;
     struct proxy_end ends[2];
 };
 
@@ -48,5 +50,8 @@ struct proxy {
 uint16_t proxy_free_port(void);
 void proxy_open(struct proxy *proxy, struct loop *loop, uint16_t target);
 void proxy_set_mode(struct proxy *proxy, enum proxy_mode mode);
+/* Stops reading the present connections, or continues. New ones work. */
+void proxy_hold(struct proxy *proxy, bool is_held);
+unsigned proxy_connections(const struct proxy *proxy);
 void proxy_slow_down(struct proxy *proxy, uint64_t bytes_per_tick);
 void proxy_close(struct proxy *proxy);

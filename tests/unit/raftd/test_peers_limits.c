@@ -122,7 +122,7 @@ START_TEST(test_peers_slow_bulk_stays_connected)
     proxy_slow_down(&proxy, 12000);
     ck_assert(send_entries(0, 1, 1, 16u << 20));
     WAIT_FOR(nodes[1].entries == 1);
-    ck_assert_uint_gt(clock_monotonic_ms() - before_ms, PEERS_BULK_SILENCES * nodes_silence_ms);
+    ck_assert_uint_gt(clock_monotonic_ms() - before_ms, PEERS_SILENCES_MAX * nodes_silence_ms);
     ck_assert_uint_eq(output_count("connection=bulk"), 0);
     ck_assert_uint_gt(nodes[0].movements, 10);
     proxy_close(&proxy);

@@ -33,11 +33,13 @@ static void rogue_send(int fd, uint16_t type, uint64_t epoch, const struct buffe
     ck_assert_int_eq(send(fd, body->bytes, body->length, MSG_NOSIGNAL), (ssize_t)body->length);
 }
 
+static uint64_t rogue_epoch = 5;
+
 /* Sends a HELLO as the member `number` of this cluster. */
 static void rogue_greet(int fd, uint64_t number, enum peer_channel channel, const struct node *node)
 {
     enum proto_role role = channel == PEER_INVITATION ? PROTO_ROLE_INVITER : PROTO_ROLE_MEMBER;
-    struct peer_hello hello = {.hello = hello_of(role, 5, "rogue"),
+    struct peer_hello hello = {.hello = hello_of(role, rogue_epoch, "rogue"),
                                .number = number,
                                .expected_number = node->self.number,
                                .channel = channel,
@@ -71,13 +73,14 @@ static struct peer_hello rogue_welcome(int fd)
     return welcome;
 }
 
-/* A partition leaves connections that neither side closes. */
+/* A partition leaves connections that neither side closes. Here, each comes from a new process. */
 START_TEST(test_peers_dead_connections_do_not_use_all_slots)
 {
     int fds[3 * LIMIT_BUS_PEERS_MAX];
     nodes_start(2);
     for (unsigned i = 0; i < 3 * LIMIT_BUS_PEERS_MAX; i++) {
         fds[i] = rogue_connect(nodes[0].port);
+        rogue_epoch++;
         rogue_greet(fds[i], FIRST_NUMBER + 60, i % 2 ? PEER_CONTROL : PEER_BULK, &nodes[0]);
         if (i)
             WAIT_FOR(i < 2 || rogue_is_disconnected(fds[i - 2])); /* the later one replaces it */
@@ -94,6 +97,29 @@ START_TEST(test_peers_dead_connections_do_not_use_all_slots)
         rogue_is_disconnected(fds[3 * LIMIT_BUS_PEERS_MAX - 1]));
     ck_assert(nodes_are_connected(0, 1));
     for (unsigned i = 0; i < 3 * LIMIT_BUS_PEERS_MAX; i++)
+        close(fds[i]);
+    nodes_stop();
+}
+END_TEST
+
+/* They stay open for the calls on them, but only until their slots are needed. */
+START_TEST(test_peers_replaced_connections_do_not_use_all_slots)
+{
+    int fds[2 * LIMIT_BUS_PEERS_MAX];
+    nodes_silence_ms = TIMING_PATIENCE_MS;
+    nodes_start(2);
+    for (unsigned i = 0; i < 2 * LIMIT_BUS_PEERS_MAX; i++) {
+        fds[i] = rogue_connect(nodes[0].port);
+        rogue_greet(fds[i], FIRST_NUMBER + 60, PEER_BULK, &nodes[0]);
+        (void)rogue_welcome(fds[i]);
+    }
+    ck_assert(rogue_is_disconnected(fds[0]));
+    node_set_members(&nodes[2], 2);
+    node_open(&nodes[2]);
+    WAIT_FOR(node_is_connected(2, 0));
+    ck_assert(!rogue_is_disconnected(fds[2 * LIMIT_BUS_PEERS_MAX - 2]));
+    ck_assert_uint_eq(nodes[0].lost + nodes[1].lost, 0);
+    for (unsigned i = 0; i < 2 * LIMIT_BUS_PEERS_MAX; i++)
         close(fds[i]);
     nodes_stop();
 }
@@ -127,7 +153,7 @@ static void expect_member_comes_back(enum stranger kind)
     node_open(&nodes[1]);
     while (!nodes_are_connected(0, 1)) {
         ck_assert_uint_lt(clock_monotonic_ms() - before_ms,
-                          timing_wait_ms(PEERS_BULK_SILENCES * nodes_silence_ms / 2));
+                          timing_wait_ms(PEERS_SILENCES_MAX * nodes_silence_ms / 2));
         close(stranger_connects(kind));
     }
     for (unsigned i = 0; i < STRANGERS; i++)
@@ -203,5 +229,6 @@ START_TEST(test_peers_invalid_messages_of_a_member_are_ignored)
 END_TEST
 
 UNIT_MAIN("peers: strangers", test_peers_dead_connections_do_not_use_all_slots,
+          test_peers_replaced_connections_do_not_use_all_slots,
           test_peers_strangers_do_not_keep_members_out, test_peers_strangers_learn_only_the_name,
           test_peers_invalid_messages_of_a_member_are_ignored)

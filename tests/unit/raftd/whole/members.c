@@ -126,6 +126,16 @@ REPLACE(int, peers_call_small, struct peers *peers, uint64_t number, uint16_t ty
     return __wrap_peers_call(peers, number, type, body, deadline_ms, fn, context);
 }
 
+REPLACE(bool, peers_is_blocked, const struct peers *peers, uint64_t number)
+{
+    return members.is_blocked;
+}
+
+REPLACE(void, peers_abandon, struct peers *peers, uint64_t number)
+{
+    members.abandoned = number;
+}
+
 /* So raftd connects to no node. */
 REPLACE(void, peers_set_members, struct peers *peers, const struct membership *membership)
 {

@@ -96,6 +96,84 @@ START_TEST(test_follower_repeats_a_refused_write_but_not_a_lost_one)
 }
 END_TEST
 
+START_TEST(test_write_that_never_left_is_repeated)
+{
+    start_follower();
+    struct call *call = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(call), PENDING);
+    members.on_reply(members.context, BUS_NOT_SENT, 0, NULL);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 2);
+    reply_result(PROTO_STATUS_OK, 0);
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+static void follow_for(uint64_t ms)
+{
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += STEP_MS) {
+        members_lead(core()->hard_state.term);
+        world_advance(STEP_MS);
+    }
+}
+
+START_TEST(test_write_waits_before_a_full_socket_and_is_refused_in_time)
+{
+    start_follower();
+    members.is_blocked = true;
+    struct call *refused = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(refused), PENDING);
+    follow_for(ROUTER_HELD_MS_MAX - STEP_MS);
+    struct call *sent = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(refused), PENDING);
+    follow_for(2 * STEP_MS);
+    ck_assert_uint_eq(status_of(refused), PROTO_STATUS_BUSY);
+    ck_assert_uint_eq(members.forwards, 0);
+    members.is_blocked = false;
+    follow_for(STEP_MS);
+    ck_assert_uint_eq(members.forwards, 1);
+    reply_result(PROTO_STATUS_OK, 0);
+    ck_assert_uint_eq(status_of(sent), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_write_waits_for_a_silent_leader_until_another_one_leads)
+{
+    start_follower();
+    struct call *call = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(call), PENDING);
+    members.are_silent = true;
+    events_on_silent(&raftd, OTHER);
+    world_advance(3 * ELECTION_MS);
+    ck_assert_uint_eq(core()->leader, 0);
+    ck_assert_uint_eq(call->status, PENDING);
+    ck_assert_uint_eq(members.abandoned, 0);
+    events_on_message(&raftd, &(struct raft_message){.type = RAFT_HEARTBEAT,
+                                                     .from = OTHER + 1,
+                                                     .to = core()->self,
+                                                     .term = core()->hard_state.term + 1});
+    ck_assert_uint_eq(members.abandoned, OTHER);
+    ck_assert_uint_eq(members.forwards, 1);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_read_does_not_wait_for_a_silent_connection)
+{
+    start_follower();
+    ck_assert_uint_eq(status_of(call_read()), PENDING);
+    events_on_silent(&raftd, OTHER + 1);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 1);
+    events_on_silent(&raftd, OTHER);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 2);
+    world_stop();
+}
+END_TEST
+
 static void reply_status(uint16_t type, uint16_t status)
 {
     struct buffer body = {0};
@@ -343,7 +421,11 @@ START_TEST(test_calls_are_refused_if_the_start_takes_long)
 END_TEST
 
 UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_term,
-          test_follower_repeats_a_refused_write_but_not_a_lost_one, test_read_follows_the_leaders,
+          test_follower_repeats_a_refused_write_but_not_a_lost_one,
+          test_write_that_never_left_is_repeated,
+          test_write_waits_before_a_full_socket_and_is_refused_in_time,
+          test_write_waits_for_a_silent_leader_until_another_one_leads,
+          test_read_does_not_wait_for_a_silent_connection, test_read_follows_the_leaders,
           test_lease_call_follows_the_leaders, test_changes_are_not_repeated_for_a_new_leader,
           test_forwarded_read_is_not_forwarded_again,
           test_only_requests_for_the_leader_can_be_forwarded,

@@ -97,6 +97,8 @@ extern struct members {
     uint64_t new_disk;     /* if not 0, the member number of invited nodes */
     uint64_t stored_max;   /* they acknowledge no later entry */
     bool is_full;          /* there is no space for a call to them */
+    bool is_blocked;       /* the socket to them is full */
+    uint64_t abandoned;    /* the last member whose silent connections were to be closed */
     uint16_t version;
     size_t url_bytes; /* of invited nodes */
     bool is_inviting; /* an invitation has been neither answered nor ended */
