@@ -13,6 +13,7 @@
 #include <linux/filter.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -81,6 +82,29 @@ START_TEST(test_server_drain_answers_what_waits_and_closes_what_is_idle)
     ck_assert_int_eq(receive(waiting, text, sizeof(text)), 0);
     close(idle);
     close(waiting);
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* After "Connection: close", the client sends the requests that have no response on another connection. */
+START_TEST(test_server_serves_no_pipelined_request_after_the_last_response)
+{
+    static const char put[] = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv";
+    char text[2048];
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.silent = true;
+    snprintf(text, sizeof(text), "%s%s", put, put);
+    int fd = fixture_send(&fixture, text);
+    server_drain(&fixture.front.server, NULL, NULL);
+    server_expire_requests(&fixture.front.server);
+    ssize_t length = receive(fd, text, sizeof(text) - 1);
+    ck_assert_int_gt(length, 0);
+    text[length] = '\0';
+    ck_assert_msg(strstr(text, "\r\nConnection: close\r\n"), "%s", text);
+    ck_assert_int_eq(receive(fd, text, sizeof(text)), 0);
+    close(fd);
+    WAIT_UNTIL(TAILQ_EMPTY(&fixture.front.server.connections), fixture_turn(&fixture, 1));
+    ck_assert_uint_eq(fixture.calls, 1);
     fixture_close(&fixture);
 }
 END_TEST
@@ -214,7 +238,8 @@ START_TEST(test_server_tells_a_vanished_client_from_one_that_does_not_read)
 }
 END_TEST
 
-UNIT_MAIN("server", test_server_sends_keep_alives_on_early_and_later_connections,
+UNIT_MAIN("server", test_server_serves_no_pipelined_request_after_the_last_response,
+          test_server_sends_keep_alives_on_early_and_later_connections,
           test_server_tells_a_vanished_client_from_one_that_does_not_read,
           test_server_gives_the_place_of_an_idle_connection_to_a_new_one,
           test_server_network_is_an_ipv4_address_or_64_bits_of_ipv6,
