@@ -37,6 +37,11 @@ def has_written(txn, outcome):
                for one, result in zip(txn.success if succeeded else txn.failure, results))
 
 
+def may_explain(call, records):
+    """Rules out most puts without executing them. Outages leave thousands with an unknown outcome."""
+    return call.method != "Put" or call.txn.success[0].value in (None, records[0].value)
+
+
 def as_seen_by(watch, event):
     records = event.record, event.previous if watch.prev_kv else None
     return Event(*(r._replace(created=0, version=0, lease=0) if r and watch.native else r for r in records))
@@ -174,7 +179,8 @@ class Validators:
                 yield f"{authors[revision]} writes have the revision {revision}"
             if authors[revision] or self.model.is_lock_or_lease(revision):
                 continue
-            call = next((call for call in unknown if self.model.execute(call.txn, revision - 1)[1] == records), None)
+            call = next((call for call in unknown if may_explain(call, records)
+                         and self.model.execute(call.txn, revision - 1)[1] == records), None)
             if call:
                 unknown.remove(call)
                 later.append(Sight(call.begun, call.ended, revision - 1, call))
