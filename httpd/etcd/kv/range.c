@@ -53,7 +53,8 @@ static void on_fetched(void *context, unsigned status)
     struct range_call *call = context;
     if (!status)
         answer_range(call);
-    else if (status == PROTO_STATUS_TIMEOUT && range_of(&call->call)->revision > 0)
+    else if (status == PROTO_STATUS_TIMEOUT &&
+             range_of(&call->call)->revision > (int64_t)call->index)
         call_fail(&call->call, &etcd_future_revision);
     else
         call_fail_status(&call->call, status);

@@ -5,6 +5,7 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
 #include "httpd/backend/daemons/reconnect.h"
+#include "httpd/backend/status/diversion.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
@@ -111,6 +112,8 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
         reconnect_await(request);
         return;
     }
+    if (error->code == ETCD_UNAVAILABLE && send_away_if_failed(request->data))
+        request->is_sent_away = true;
     request_overrun(request, error->limit);
     request->grpc_code = error->code;
     if (error->code == ETCD_UNAVAILABLE && request->write && request->write->kind)
@@ -160,6 +163,7 @@ static void free_call(void *data)
     struct call *call = data;
     free_method(call);
     loop_timer_cancel(call->request->server->loop, &call->deadline);
+    loop_timer_cancel(call->request->server->loop, &call->late);
     TAILQ_REMOVE(&etcd_of(call->request->front)->calls, call, link);
     arena_free(&call->arena);
     buffer_free(&call->body);
@@ -193,6 +197,16 @@ static bool set_deadline(struct call *call)
     return !error;
 }
 
+/* The later reads of the connection end, too, so that its GOAWAY can exclude them all. */
+static void on_late(void *context)
+{
+    struct call *late = context;
+    for (struct call *call = is_open(late) ? late : NULL; call; call = TAILQ_NEXT(call, link))
+        if (call->request->connection == late->request->connection && is_open(call) &&
+            send_away_soon(call))
+            call_give_up(call, PROTO_STATUS_TIMEOUT);
+}
+
 static const struct etcd_error *find_message(const struct call *call, struct bytes *ret_message)
 {
     struct bytes rest = {call->body.bytes, call->body.length};
@@ -224,8 +238,14 @@ static bool read_message(struct call *call, const struct schema *schema)
         refusal = code == -EMSGSIZE ? &etcd_too_large : &invalid;
     else
         refusal = send_away_check(call->request, message);
+    const struct front *front = call->request->front;
     if (refusal)
         call_fail(call, refusal);
+    else if (send_away_soon(call))
+        loop_timer_set(front->loop, &call->late,
+                       loop_now_ms(front->loop) +
+                           diversion_wait_ms(front, front->config->barrier_timeout_ms),
+                       on_late, call);
     return !refusal;
 }
 

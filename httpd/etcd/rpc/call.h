@@ -18,8 +18,8 @@
 /* The first member of the struct of a method. */
 struct call {
     struct request *request;
-    TAILQ_ENTRY(call) link; /* in etcd.calls */
-    struct loop_timer deadline;
+    TAILQ_ENTRY(call) link;           /* in etcd.calls */
+    struct loop_timer deadline, late; /* of the client, and of send_away_soon */
     struct read read; /* what the method reads and writes: request->read and request->write */
     struct write write;
     bool has_changed_members; /* so no error may say that nothing was done */

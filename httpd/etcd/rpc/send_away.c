@@ -13,19 +13,25 @@ static bool has_local_reads(const struct front *front)
            !(front_conditions(front) & (IS(storaged_down) | IS(storaged_hangs) | IS(data_lost)));
 }
 
-static bool has_only_serializable(const struct etcd_request_op *ops, size_t count)
+static bool are_ranges(const struct etcd_request_op *ops, size_t count, bool must_be_serializable)
 {
     for (size_t i = 0; i < count; i++)
-        if (!ops[i].request_range || !ops[i].request_range->serializable)
+        if (!ops[i].request_range || (must_be_serializable && !ops[i].request_range->serializable))
             return false;
     return true;
 }
 
-static bool is_serializable(const struct etcd_txn_request *txn)
+/* A transaction that only compares is a linearizable read. */
+static bool is_read(const struct request *request, const void *message, bool must_be_serializable)
 {
-    return txn->success_count + txn->failure_count &&
-           has_only_serializable(txn->success, txn->success_count) &&
-           has_only_serializable(txn->failure, txn->failure_count);
+    const char *path = request->route->path;
+    const struct etcd_txn_request *txn = message;
+    if (!strcmp(path, "/etcdserverpb.KV/Range") || !strcmp(path, "/etcdserverpb.KV/RangeStream"))
+        return !must_be_serializable || ((const struct etcd_range_request *)message)->serializable;
+    return !strcmp(path, "/etcdserverpb.KV/Txn") &&
+           (!must_be_serializable || txn->success_count + txn->failure_count) &&
+           are_ranges(txn->success, txn->success_count, must_be_serializable) &&
+           are_ranges(txn->failure, txn->failure_count, must_be_serializable);
 }
 
 static bool is_for_this_node(const struct request *request, const void *message)
@@ -34,25 +40,34 @@ static bool is_for_this_node(const struct request *request, const void *message)
     static const char *const prefixes[] = {"/etcdserverpb.Maintenance/", "/grpc.health.v1.Health/",
                                            "/etcdserverpb.Cluster/MemberList",
                                            "/etcdserverpb.Auth/Authenticate"};
-    const char *path = request->route->path;
-    if (!strcmp(path, "/etcdserverpb.KV/Range") || !strcmp(path, "/etcdserverpb.KV/RangeStream"))
-        return ((const struct etcd_range_request *)message)->serializable &&
-               has_local_reads(request->front);
-    if (!strcmp(path, "/etcdserverpb.KV/Txn"))
-        return is_serializable(message) && has_local_reads(request->front);
     for (unsigned i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
-        if (!strncmp(path, prefixes[i], strlen(prefixes[i])))
+        if (!strncmp(request->route->path, prefixes[i], strlen(prefixes[i])))
             return true;
-    return false;
+    return is_read(request, message, true) && has_local_reads(request->front);
 }
 
-/* No gRPC channel reaches a shy server, so other clients may as well learn the reason. A refusal ends the
- * connection, which would cost writes if only reads are drained. Those then fail after diversion_wait_ms. */
+/* No gRPC channel reaches a shy server, so other clients may as well learn the reason. */
+static bool may_refuse(const struct request *request)
+{
+    return request->server->is_diverting && !request->server->is_shy &&
+           call_encoding(request) == ENCODING_PROTOBUF;
+}
+
 const struct etcd_error *send_away_check(struct request *request, const void *message)
 {
-    request->is_sent_away = request->server->is_diverting && !request->server->is_shy &&
+    request->is_sent_away = may_refuse(request) &&
                             request->front->diversion.level != CLIENTS_READS_DRAINED &&
-                            call_encoding(request) == ENCODING_PROTOBUF &&
                             !is_for_this_node(request, message);
     return request->is_sent_away ? &etcd_stopped : NULL;
+}
+
+bool send_away_if_failed(const struct call *call)
+{
+    return call && call->message && may_refuse(call->request) &&
+           is_read(call->request, call->message, false);
+}
+
+bool send_away_soon(const struct call *call)
+{
+    return send_away_if_failed(call) && !is_for_this_node(call->request, call->message);
 }

@@ -4,6 +4,7 @@
 usage: sick_nodes.py BUILD [CLASS[.TEST] ...]
 """
 import concurrent.futures
+import contextlib
 import ctypes
 import json
 import os
@@ -54,18 +55,25 @@ class Base(unittest.TestCase):
         for address, line in (node.http, CHART_PROBE), (node.etcd, "GET /readyz"), (node.etcd, "GET /health"):
             self.assertEqual(request(address, line)[0], 503)
 
-    def check_spreading_client(self) -> None:
-        """Its writes succeed, although it gets a connection to the sick node again and again."""
+    def check_spreading_client(self, method: str) -> None:
+        """Its calls succeed, although it gets a connection to the sick node again and again, and retries no error."""
         options = [("grpc.lb_policy_name", "round_robin"), ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 1)]
 
         def refusals() -> int:
             lines = request(self.node.etcd, "GET /metrics")[1].decode().splitlines()
-            return sum(int(line.split()[-1]) for line in lines
-                       if line.startswith("grpc_server_handled_total") and '"Put"' in line and '"Unavailable"' in line)
+            return sum(int(line.split()[-1]) for line in lines if line.startswith("grpc_server_handled_total")
+                       and f'"{method}"' in line and '"Unavailable"' in line)
 
         with grpc.insecure_channel("ipv4:" + ",".join(self.cluster.addresses), options) as channel:
-            put = channel.unary_unary("/etcdserverpb.KV/Put")
-            wait_for("two writes were refused", lambda: put(b"\n\1p", timeout=PATIENCE_S) and refusals() >= 2)
+            call, enough = channel.unary_unary(f"/etcdserverpb.KV/{method}"), refusals() + 2
+            wait_for("two calls were refused", lambda: call(b"\n\1p", timeout=PATIENCE_S) and refusals() >= enough)
+
+    def check_only_client(self) -> None:
+        """It knows only the sick node, which forwards its writes and renewals."""
+        client = Grpc(self.node.etcd)
+        lease = client.call("LeaseGrant", TTL=600).ID
+        client.call("Put", key=b"leased", lease=lease)
+        self.assertIn("TTL(600)", output_of(*etcdctl([self.node], "lease", "keep-alive", "--once", f"{lease:x}")))
 
 
 class Daemons(Base):
@@ -91,7 +99,7 @@ class Daemons(Base):
             self.assertEqual(waiter.result()[0], 503)
             self.assertEqual(etcd_waiter.exception().code(), grpc.StatusCode.UNAVAILABLE)
             self.leader.put("k", "meanwhile")
-            self.check_spreading_client()
+            self.check_spreading_client("Put")
             with self.node.open("/status") as response:
                 self.assertEqual(json.load(response)["node_id"], self.node.name)
         self.node.wait_until_ready()
@@ -129,6 +137,7 @@ class Daemons(Base):
         self.launch("stop", "raftd")
         wait_until_diverting(self.node)
         self.assertEqual(Grpc(self.node.etcd).call("Range", key=b"k", serializable=True).kvs[0].value, b"old")
+        self.check_spreading_client("Put")
 
     def test_quiet_watches_learn_their_revision_before_they_end(self) -> None:
         """The watch of `busy` gets no progress, or an old Go client would see its last event twice."""
@@ -195,10 +204,21 @@ class Disks(Base):
             self.addCleanup(output_of, "umount", "--lazy", node.data)
         self.begin(cluster)
 
-    def fill(self, node: Node) -> None:
-        """Leaves half of what is reserved for deletes."""
-        with open(node.data / "filled", "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - (8 << 20))
+    def fill(self, node: Node, left_bytes: int = 8 << 20) -> None:
+        """By default, it leaves half of what is reserved for deletes."""
+        with open(node.data / "filled", "ab") as file, contextlib.suppress(OSError):
+            os.posix_fallocate(file.fileno(), file.tell(), shutil.disk_usage(node.data).free - left_bytes)
+
+    def test_log_of_a_follower_has_no_space(self) -> None:
+        def is_stalled() -> bool:
+            self.fill(self.node, 0)  # also what the node releases
+            if self.leader.status()["applied_index"] < self.node.status()["applied_index"] + 10:
+                self.leader.put("large", bytes(10**6))
+            return self.node.output().count("clients=reads_drained") >= 2
+
+        self.node.wait_until("it cannot serve reads", is_stalled)
+        self.check_spreading_client("Range")
+        self.check_only_client()
 
     def test_one_and_then_all_are_full(self) -> None:
         self.fill(self.node)

@@ -19,12 +19,16 @@
 #define LEASE BYTES("\0\0\0\0\2\10\32")
 #define LOCK BYTES("\0\0\0\0\5\12\1n\20\32") /* the key is n/1a */
 #define NAME BYTES("\0\0\0\0\3\12\1n")
+#define LIST BYTES("\0\0\0\0\6\12\1n\22\1o")
 #define SERVING "\0\0\0\0\2\10\1"
 #define NOT_SERVING "\0\0\0\0\2\10\2"
 #define SERVICE_UNKNOWN "\0\0\0\0\2\10\3"
 
 #define UNARY "/etcdserverpb.Lease/LeaseTimeToLive"
 #define STREAM "/etcdserverpb.Lease/LeaseKeepAlive"
+#define PUT "/etcdserverpb.KV/Put"
+#define RANGE "/etcdserverpb.KV/Range"
+#define TXN "/etcdserverpb.KV/Txn"
 #define HEALTH "/grpc.health.v1.Health/"
 
 static const char *const both[] = {UNARY, STREAM};
@@ -436,31 +440,133 @@ START_TEST(test_only_watches_end_if_nothing_is_applied)
 }
 END_TEST
 
-START_TEST(test_stalled_disk_ends_watches_once_and_refuses_nothing)
+/* The client has returned to a node that has ended its watch and its connection, but not its renewals. */
+static void begin_without_reads(uint32_t conditions)
 {
+    static const struct command_result stored = {.revision = 77};
     struct http2_call keep_alive;
     begin_wait(1, "");
     http2_call_open(&keep_alive, &client, STREAM, NULL);
     expect_renewal(&keep_alive);
     fixture.availability.others = OTHERS_MAY_SERVE;
-    fixture_set_conditions(&fixture, IS(disk_slow) | IS(disk_stalled));
+    fixture_set_conditions(&fixture, conditions);
     hurry_until_ended();
     expect_trailer("etcdserver: server stopped");
     expect_renewal(&keep_alive);
     ck_assert_int_ge(client.last_id, 0);
-
     http2_client_close(&client);
+    http2_call_free(&keep_alive);
+    WAIT_UNTIL(!fixture.front.server.streams_count, fixture_turn(&fixture, 1));
+    fixture.txn_result = NULL;
+    fixture.result = &stored;
+    fixture.on_storaged = NULL;
+    fixture.config.election_timeout_ms = 1000; /* a read is late after 250 ms */
     clock_advance_us(1000 * (uint64_t)HTTPD_GREETING_DELAY_MS);
     http2_client_open(&client, &fixture, 0);
-    send_call("/etcdserverpb.KV/Range", "", NAME, true);
-    expect_trailer("etcdserver: request timed out");
-    send_call(UNARY, "", LEASE, true);
-    expect_status(0);
-    send_wait(1, "");
-    HTTP2_WAIT_FOR(&client, call.has_head);
-    ck_assert(!diversion_ends_watches(&fixture.front) && !call.has_ended && client.last_id < 0);
+}
+
+START_TEST(test_node_that_can_forward_serves_clients_that_return)
+{
+    static const uint32_t rows[] = {IS(disk_slow) | IS(disk_stalled),
+                                    IS(disk_full) | IS(disk_stalled), IS(store_stalled)};
+    for (unsigned i = 0; i < COUNT(rows); i++) {
+        begin_without_reads(rows[i]);
+        send_call(STREAM, "", LEASE, true);
+        expect_status(0);
+        send_call(PUT, "", NAME, true);
+        expect_status(0);
+        send_wait(1, "");
+        HTTP2_WAIT_FOR(&client, call.has_head);
+        ck_assert(!diversion_ends_watches(&fixture.front) && !call.has_ended && client.last_id < 0);
+        end();
+    }
+}
+END_TEST
+
+/* gRPC retries a refused call by itself, also for clients that retry no error. */
+START_TEST(test_late_read_is_refused_but_not_the_write_behind_it)
+{
+    const struct {
+        const char *path;
+        struct bytes body;
+    } reads[] = {
+        {RANGE, NAME},
+        {RANGE, LIST},
+        {"/etcdserverpb.KV/RangeStream", LIST},
+        {TXN, BYTES("\0\0\0\0\7\22\5\12\3\12\1n")},
+    };
+    for (unsigned i = 0; i < COUNT(reads); i++) {
+        struct http2_call put;
+        begin_without_reads(IS(disk_full) | IS(disk_stalled));
+        clock_stop_after_ms(0);
+        send_call(reads[i].path, "", reads[i].body, true);
+        http2_call_open(&put, &client, PUT, NULL);
+        http2_call_send(&put, NAME.bytes, NAME.length, true);
+        HTTP2_WAIT_FOR(&client, put.has_ended);
+        ck_assert(has_text(&put.trailers, "grpc-status: 0\n") && !call.has_ended);
+        clock_advance_us(250000);
+        HTTP2_WAIT_FOR(&client, call.has_ended);
+        ck_assert_msg(call.code == NGHTTP2_REFUSED_STREAM && client.last_id >= 0, "read %u", i);
+        clock_resume();
+        end();
+        http2_call_free(&put);
+    }
+}
+END_TEST
+
+/* gRPC's C library retries only the calls that a GOAWAY excludes. */
+START_TEST(test_goaway_excludes_all_waiting_reads)
+{
+    struct http2_call later;
+    begin_without_reads(IS(disk_full) | IS(disk_stalled));
+    clock_stop_after_ms(0);
+    send_call(RANGE, "", NAME, true);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count == 1);
+    clock_advance_us(125000);
+    http2_call_open(&later, &client, RANGE, NULL);
+    http2_call_send(&later, NAME.bytes, NAME.length, true);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count == 2);
+    clock_advance_us(125000);
+    HTTP2_WAIT_FOR(&client, client.last_id == 0);
+    clock_resume();
     end();
-    http2_call_free(&keep_alive);
+    http2_call_free(&later);
+}
+END_TEST
+
+START_TEST(test_late_write_is_never_refused)
+{
+    for (unsigned is_txn = 0; is_txn < 2; is_txn++) {
+        begin_without_reads(IS(disk_full) | IS(disk_stalled));
+        fixture.silent = true;
+        send_call(is_txn ? TXN : PUT, "", is_txn ? BYTES("\0\0\0\0\7\22\5\22\3\12\1n") : NAME,
+                  true);
+        hurry_until_ended();
+        expect_trailer("etcdserver: request timed out");
+        ck_assert_int_lt(client.last_id, 0);
+        end();
+    }
+}
+END_TEST
+
+static void play_lagging_storaged(struct fixture *which, struct bus_request *request)
+{
+    if (request->type != PROTO_SCAN_OPEN)
+        return;
+    scan_chunk_begin(&which->reply, NULL);
+    scan_chunk_finish(&which->reply, &(struct scan_chunk_head){.status = PROTO_STATUS_TIMEOUT});
+    bus_reply(&request->route, PROTO_SCAN_CHUNK, &which->reply);
+}
+
+/* Kubernetes reads the further pages of a list in this way, and would not retry "future revision". */
+START_TEST(test_committed_revision_is_not_in_the_future_of_a_lagging_node)
+{
+    begin();
+    fixture.on_storaged = play_lagging_storaged;
+    fixture.index = 2;
+    send_call(RANGE, "", BYTES("\0\0\0\0\10\12\1n\22\1o\40\2"), true);
+    expect_trailer("etcdserver: request timed out");
+    end();
 }
 END_TEST
 
@@ -584,7 +690,10 @@ UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
           test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
           test_waits_end_without_access, test_streams_end_without_a_leader,
           test_only_watches_end_if_nothing_is_applied,
-          test_stalled_disk_ends_watches_once_and_refuses_nothing,
+          test_node_that_can_forward_serves_clients_that_return,
+          test_late_read_is_refused_but_not_the_write_behind_it,
+          test_goaway_excludes_all_waiting_reads, test_late_write_is_never_refused,
+          test_committed_revision_is_not_in_the_future_of_a_lagging_node,
           test_streams_have_no_leader_without_raftd, test_renewal_does_not_wait_for_a_hung_raftd,
           test_streams_end_on_a_removed_node, test_health_check_needs_no_token_and_no_leader,
           test_health_watch_sends_each_change)
