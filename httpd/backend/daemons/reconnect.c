@@ -15,10 +15,13 @@ static uint64_t waited_ms(const struct request *request)
     return (clock_monotonic_us() - request->started_us) / 1000;
 }
 
+/* Only reads need storaged. */
 bool reconnect_is_possible(const struct request *request)
 {
     const struct front *front = request->front;
-    return !upstreams_are_up(front) && front->diversion.level < CLIENTS_DRAINED &&
+    enum clients limit =
+        upstream_is_up(front, UPSTREAM_RAFTD) ? CLIENTS_READS_DRAINED : CLIENTS_DRAINED;
+    return !upstreams_are_up(front) && front->diversion.level < limit &&
            waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
 }
 

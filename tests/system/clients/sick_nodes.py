@@ -99,7 +99,8 @@ class Daemons(Base):
             self.assertEqual(waiter.result()[0], 503)
             self.assertEqual(etcd_waiter.exception().code(), grpc.StatusCode.UNAVAILABLE)
             self.leader.put("k", "meanwhile")
-            self.check_spreading_client("Put")
+            self.check_spreading_client("Range")
+            self.check_only_client()
             with self.node.open("/status") as response:
                 self.assertEqual(json.load(response)["node_id"], self.node.name)
         self.node.wait_until_ready()

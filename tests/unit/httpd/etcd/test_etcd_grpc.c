@@ -468,7 +468,8 @@ static void begin_without_reads(uint32_t conditions)
 START_TEST(test_node_that_can_forward_serves_clients_that_return)
 {
     static const uint32_t rows[] = {IS(disk_slow) | IS(disk_stalled),
-                                    IS(disk_full) | IS(disk_stalled), IS(store_stalled)};
+                                    IS(disk_full) | IS(disk_stalled), IS(store_stalled),
+                                    IS(lagging), IS(storaged_hangs)};
     for (unsigned i = 0; i < COUNT(rows); i++) {
         begin_without_reads(rows[i]);
         send_call(STREAM, "", LEASE, true);
