@@ -57,7 +57,7 @@ function showNavigation() {
 
 function describe(cluster) {
   const {node_id: id, leader_id: leader} = cluster, problems = problemsOf(cluster);
-  const text = !isMember(cluster) ? `${id} is not a member` : !leader ? 'There is no leader'
+  const text = !isMember(cluster) ? `${id} is not a member` : !leader ? `${id} knows no leader`
     : leader === id ? `${id} leads` : `${id}, led by ${leader}`;
   return [problems[0]?.kind ?? 'good', text + (problems.length ? `, ${plural(problems.length, 'warning')}` : '')];
 }

@@ -245,7 +245,7 @@ endforeach
 
 slow_links = find_program('cluster/slow_links.py')
 test('slow_links', slow_links, suite: 'integration', timeout: 300, depends: binaries,
-  args: [meson.project_build_root(), 'Distance', 'Stalls', 'Invitation'])
+  args: [meson.project_build_root(), 'Distance', 'Stalls', 'Firewall', 'Invitation'])
 test('slow_links_default_timeouts', slow_links, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'DefaultTimeouts'])
 test('slow_links_nightly', slow_links, suite: ['nightly', 'faults'], timeout: 1800, depends: binaries,

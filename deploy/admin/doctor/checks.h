@@ -33,5 +33,7 @@ void check_clients(struct doctor *doctor);
 void check_members(struct doctor *doctor);
 void check_time(struct doctor *doctor);
 
+/* Whether another member says over HTTP that it has a leader. */
+bool members_have_leader(const struct config *config);
 /* Whether a node whose /readyz gives this reason has no cluster, or only one of its own. */
 bool readiness_lacks_data(const char *code);

@@ -107,6 +107,28 @@ static void check_server(struct doctor *doctor, const cJSON *server)
     fetched_free(&answer);
 }
 
+/* /readyz needs no token. A node with a cluster of its own fails the check of its membership. */
+bool members_have_leader(const struct config *config)
+{
+    struct fetched members = fetch(config, (struct fetch_call){.path = "/raft/config"});
+    const cJSON *servers = json_get(members.json, "servers");
+    bool has_leader = false;
+    for (const cJSON *each = servers ? servers->child : NULL; each && !has_leader;
+         each = each->next) {
+        const char *url = json_get_text(each, "http_url");
+        if (!json_get(each, "connected") || !url[0]) /* this node, or one that has not joined */
+            continue;
+        struct fetched ready =
+            fetch(config,
+                  (struct fetch_call){.url = url, .path = "/readyz?verbose", .is_unchecked = true});
+        const char *text = ready.status ? (const char *)ready.body.bytes : "";
+        has_leader = strstr(text, "[+] membership ok") && strstr(text, "[+] leader ok");
+        fetched_free(&ready);
+    }
+    fetched_free(&members);
+    return has_leader;
+}
+
 /* ---- seeds ---- */
 
 /* All nodes may have the same list, so it also contains this node. */

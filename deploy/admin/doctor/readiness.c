@@ -15,6 +15,7 @@
 #define NEW_NODE "troubleshooting.md#a-new-node-is-not-ready"
 #define LOG "log-events.md#log-events"
 #define QUORUM "quorum-loss.md"
+#define UNREACHABLE "troubleshooting.md#unreachable-member"
 #define DAMAGE "damage.md#what-needs-an-operator"
 #define REPLACE "clustering.md#replace-a-node"
 #define MEMBERS_FILE "clustering.md#scale-with-a-file"
@@ -36,6 +37,17 @@ static void advise_return(const struct config *config, char *into, size_t bytes_
              THEN "Stop the node, move its data directory away, and start it%s. It then joins by "
                   "itself.",
              config->seeds_count ? "" : " with the URL of a member in seeds");
+}
+
+static void advise_cut_off(const struct config *config, char *into, size_t bytes_max)
+{
+    char address[LIMIT_ADDRESS_BYTES_MAX];
+    config_address_format(&config->raft_advertise_address, address, sizeof(address));
+    snprintf(into, bytes_max,
+             THEN "Another member has a leader, so do not recover this node." THEN
+                  "The members must reach it at %s, and it must reach their Raft ports: check the "
+                  "firewalls on both sides.",
+             address);
 }
 
 struct advice {
@@ -69,6 +81,10 @@ static const struct advice
     for_damage = {"damage.md#repair", THEN "If no member is intact, run conure-launch restore --salvage."},
     for_members_file = {MEMBERS_FILE, ""},
     for_quorum = {QUORUM, ""},
+    for_partition = {QUORUM, THEN "Members that this node cannot reach may still serve: check them first."},
+    for_raft_port = {UNREACHABLE, THEN "This is normal for a few seconds. If it lasts, check that all "
+        "members reach each other at raft_addr, in both directions."},
+    for_cut_off = {UNREACHABLE, .write = advise_cut_off},
     for_see_status = {"troubleshooting.md#daemon-down", THEN "conure-launch status shows why, and the "
         "log has details. If it was stopped, start it with conure-launch start."},
     for_slow_node = {"monitoring.md#degraded-nodes", THEN "Compare its disk, CPU and network with those of "
@@ -116,7 +132,7 @@ static bool reports_damage(const struct config *config)
     return is_damaged;
 }
 
-/* "leader election: there is no leader ...". `is_first`: no check before it has failed. */
+/* "leader election: this node hears no leader ...". `is_first`: no check before it has failed. */
 static void take_line(struct doctor *doctor, char *line, bool is_first)
 {
     char name[32], code[32] = "", written[1024];
@@ -132,8 +148,11 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     const struct advice *advice = advice_for(code);
     if (!strcmp(code, reason_store_unhealthy) && reports_damage(doctor->config))
         advice = &for_damaged_store;
+    if (!strcmp(name, "leader") && members_have_leader(doctor->config))
+        advice = &for_cut_off;
     doctor->is_damaged = doctor->is_damaged || advice == &for_damage;
-    doctor->is_outside = doctor->is_outside || !strcmp(name, "membership");
+    /* A member that cannot reach its leader learns the cause from check_members. */
+    doctor->is_outside |= !strcmp(name, "membership") && advice != &for_raft_port;
     if (advice->write)
         advice->write(doctor->config, written, sizeof(written));
     /* Some clients always have certificates that last only days, and their nodes are healthy. */

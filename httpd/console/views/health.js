@@ -39,8 +39,9 @@ export function isMember(cluster) {
 function findLeader(cluster) {
   if (cluster.leader_id)
     return [];
-  return ['There is no leader: reads work, changes have to wait. ' + (majorityOf(votersOf(cluster)).spare < 0 ?
-    'Start the nodes that cannot be reached, or repair the network.' : 'The nodes are electing one.')];
+  return [`${cluster.node_id} knows no leader: reads work, changes have to wait. ` +
+    (majorityOf(votersOf(cluster)).spare < 0 ? 'Start the nodes that cannot be reached, or repair the network.' :
+      'If this outlasts an election, check that the other nodes can reach its Raft port.')];
 }
 
 const entriesOf = member => plural(member.lag_entries, 'entry', 'entries');

@@ -38,6 +38,11 @@ class Case(unittest.TestCase):
     def expect_log(self, node: Node, part: str, count: int = 1) -> None:
         node.wait_until(part, lambda: node.output().count(part) >= count)
 
+    def doctor(self, node: Node, code: str) -> str:
+        node.wait_until(code, lambda: node.status().get("unavailable_code") == code)
+        return subprocess.run([f"{BUILD}/conure-launch", "doctor", f"--data-dir={node.data}"],
+                              capture_output=True, text=True).stdout
+
     def begin_snapshot(self) -> tuple[Cluster, Link]:
         """The log of a restored node lacks the keys, so the second node needs a snapshot, for two seconds."""
         cluster = self.cluster(2)
@@ -106,6 +111,37 @@ class Outage(Case):
         link.set_round_trip(-1)
         time.sleep(2)  # for one that gets no answer
         self.assertEqual(request(cluster.nodes[1].http, "PUT /kv/k")[0], 503)
+
+    def test_doctor_names_the_port_of_a_leader_that_is_heard_but_not_reached(self) -> None:
+        cluster = self.cluster(2, election_timeout="300s")
+        leader, node = cluster.nodes
+        link = Link(leader)
+        cluster.start()
+        node.kill()
+        link.set_round_trip(-1)
+        text = self.doctor(node.spawn(), "awaits_leader")
+        self.assertIn(f"n0: no answer from {leader.settings['raft_advertise_addr']}", text)
+        self.assertNotIn("quorum-loss", text)
+        leader.kill()  # it could not hand over
+
+
+class Firewall(Case):
+    def test_doctor_tells_a_blocked_port_from_quorum_loss(self) -> None:
+        cluster = self.cluster(3, election_timeout="500ms")
+        links = [Link(node) for node in cluster.nodes]
+        cluster.start()
+        leader = cluster.leader()
+        node, others = cluster.nodes[leader - 1], [cluster.nodes[leader], cluster.nodes[leader - 2]]
+        links[leader - 1].set_round_trip(-1)
+        text = wait_for("the finding", lambda: "has a leader" in (text := self.doctor(node, "election")) and text)
+        self.assertIn("this node hears no leader", text)
+        self.assertIn(f"must reach it at {node.settings['raft_advertise_addr']}", text)
+        self.assertNotRegex(text, "quorum-loss|there is no leader|under way")
+        for other in others:
+            other.kill()
+        text = self.doctor(node, "quorum_unreachable")
+        self.assertIn("quorum-loss.md", text)
+        self.assertNotIn("has a leader", text)
 
 
 class DefaultTimeouts(Case):

@@ -73,7 +73,8 @@ START_TEST(test_doctor_checks_the_members)
     expect(&cluster.nodes[0], 0, "node2 answers");
     node_kill_all(&cluster.nodes[1]);
     CLUSTER_WAIT(&cluster, !cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
-    expect(&cluster.nodes[0], 1, "[-] node         leader: there is no leader: 1 of 2 members");
+    expect(&cluster.nodes[0], 1,
+           "[-] node         leader: this node reaches no leader: 1 of 2 members");
     ck_assert_ptr_null(
         strstr(output, "start the other members")); /* the node has said it already */
     expect(&cluster.nodes[0], 1, "node2 does not run at ");
