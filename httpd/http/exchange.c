@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static struct http2 *http2_of(const struct exchange *exchange)
 {
@@ -68,6 +69,8 @@ void exchange_end(struct exchange *exchange)
     struct http2 *http2 = http2_of(exchange);
     struct connection *connection = http2->connection;
     struct request *request = &exchange->request;
+    if (request->grpc_code && !request->is_sent_away)
+        http2->last_failed_id = MAX(http2->last_failed_id, exchange->id);
     if (request->state != REQUEST_IDLE)
         request_end(request);
     buffer_clear(&request->text, HTTPD_BODY_KEEP_BYTES_MAX); /* the head may be incomplete */
@@ -316,12 +319,13 @@ static void take_turns(const struct exchange *exchange)
 }
 
 /* gRPC's C library retries only a request that GOAWAY excludes. That is impossible if a later one is being
- * served, and then the reset must do. It comes second, so that the retry avoids this connection. */
+ * served, or has failed with what may be an unknown outcome; then the reset must do. It comes second, so
+ * that the retry avoids this connection. A later success precedes the GOAWAY, and no client retries it. */
 static void send_away(const struct exchange *exchange)
 {
     struct http2 *http2 = http2_of(exchange);
     const struct exchange *each;
-    int32_t last_id = exchange->id > 1 ? exchange->id - 2 : 0;
+    int32_t last_id = MAX(exchange->id - 2, http2->last_failed_id);
     TAILQ_FOREACH(each, &http2->open, link)
     {
         if (!each->request.is_sent_away && each->id > last_id)

@@ -49,8 +49,9 @@ struct http2 {
     bool has_greeted;     /* its SETTINGS are no longer held back (server_set_shy) */
     bool has_answered;    /* a request, since the last check */
 
-    uint64_t left_ms; /* when the client was told to leave */
-    bool has_left;    /* a GOAWAY that names the last request is queued or sent */
+    uint64_t left_ms;       /* when the client was told to leave */
+    bool has_left;          /* a GOAWAY that names the last request is queued or sent */
+    int32_t last_failed_id; /* of the requests that have ended without gRPC's status OK; or 0 */
     uint64_t received_ms, sent_ms;
     uint64_t second_ms; /* when counting `empty_frames` began */
     unsigned empty_frames;

@@ -167,6 +167,21 @@ START_TEST(test_goaway_includes_a_request_that_is_arriving)
 }
 END_TEST
 
-UNIT_MAIN("goaway", test_goaway_of_a_shutdown, test_goaway_of_a_drained_node,
-          test_goaway_of_a_request_that_is_sent_away, test_goaway_of_too_many_resets,
-          test_goaway_includes_a_request_that_is_arriving)
+/* The client may read the error and the GOAWAY at once, and then retry a write that may have been applied. */
+START_TEST(test_goaway_includes_a_later_request_that_has_failed)
+{
+    begin();
+    client.is_deaf = false;
+    http2_call_begin(&later, &client, "POST", "/test/fail", NULL, "write");
+    HTTP2_WAIT_FOR(&client, later.has_ended);
+    send_away_earlier();
+    HTTP2_WAIT_FOR(&client, earlier.has_ended);
+    ck_assert_int_eq(client.last_id, later.id);
+    ck_assert_uint_eq(earlier.code, NGHTTP2_REFUSED_STREAM);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("goaway", test_goaway_includes_a_later_request_that_has_failed, test_goaway_of_a_shutdown,
+          test_goaway_of_a_drained_node, test_goaway_of_a_request_that_is_sent_away,
+          test_goaway_of_too_many_resets, test_goaway_includes_a_request_that_is_arriving)
