@@ -19,6 +19,8 @@ void faults_end(void);
 void drills_run(void);
 /* disk_drills.c: the same for power losses, damage and read errors. */
 void disk_drills_run(void);
+/* disturbances.c: packets or CPUs are late for a while, and writes must still succeed. */
+void disturbances_run(void);
 /* slowness.c: all nodes are slow for a while, and must make progress. */
 void slowness_run(void);
 /* All nodes but one lose their data while that one is unreachable. */

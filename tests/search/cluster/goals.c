@@ -26,6 +26,7 @@ static struct {
     {"read errors on all nodes"},
     {"a lasting cut between two nodes"},
     {"the end of an excuse"},
+    {"short disturbances"},
     /* Parts of the daemons: */
     {"a checkpoint with a memtable"},
     {"a start with a memtable"},

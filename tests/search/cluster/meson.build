@@ -46,8 +46,8 @@ foreach name, more : {
     link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced + (name == 'storaged' ? witnessed : [])), kwargs: simulated)
 endforeach
 
-sim_cluster = executable('conure-sim-cluster', 'damage.c', 'disk_drills.c', 'drills.c', 'excuses.c', 'faults.c', 'goals.c',
-  'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c',
+sim_cluster = executable('conure-sim-cluster', 'damage.c', 'disk_drills.c', 'disturbances.c', 'drills.c', 'excuses.c',
+  'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c',
   'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [proto_dep, cjson],
   export_dynamic: true, kwargs: simulated)

@@ -1,4 +1,4 @@
-"""Fixes of releases 0.5 to 0.7, reverted in today's code.
+"""Fixes of releases 0.5 to 0.8, reverted in today's code.
 
 A text is matched regardless of white space, and occurs exactly once in its file. The results may cause warnings.
 """
@@ -77,5 +77,10 @@ REVERTED = [
     ]),
     ("a node whose disk has long hung accepts a watch", "18ceb8e3", "drill.* expects 503|stalls", [
         ("httpd/backend/status/liveness.c", "|| (conditions & IS(disk_stalled)))", ")"),
+    ]),
+    # ---- release 0.8 ----
+    ("one late PING closes both connections", "6894940a", "disturbance", [
+        ("raftd/peers/ping.c", "pings->count == PEERS_PINGS_MAX ||", "pings->count ||"),
+        ("raftd/peers/ping.c", "return PEERS_SILENCES_MAX * peer", "return peer"),
     ]),
 ]

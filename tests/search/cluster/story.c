@@ -47,6 +47,7 @@ static void keep_all_nodes_slow(void)
     pause_us(3 * plan.election_us); /* an election may be under way */
     require_all_ready("the faults");
     bulk_await_end();
+    disturbances_run();
     slowness_run();
     require_all_ready("their slowness");
 }
