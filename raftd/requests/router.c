@@ -23,6 +23,7 @@ struct router {
     struct loop_timer timer; /* starts a turn, which ends with router_flush */
     uint64_t leader;         /* 0: it is not known */
     uint64_t lost_ms;        /* when the last leader was lost, or this process has started */
+    uint64_t silent_ms;      /* when a member has last fallen silent */
 };
 
 static const struct router_rule *rule_of(const struct router *router, const struct request *request)
@@ -54,12 +55,18 @@ static uint64_t election_ms_max(const struct router *router)
 }
 
 /* A node that is being repaired or added loses its leader whenever the snapshot fills its link. Its clients
- * are better off elsewhere, so they wait only briefly. */
+ * are better off elsewhere, so they wait only briefly. After a short outage, a follower hears its leader
+ * again before TCP has retransmitted what it sent itself, so they wait longer. */
 static uint64_t hold_ms_max(const struct router *router)
 {
     bool is_learning =
         availability_state(router->options.availability)->kind == AVAILABILITY_LEARNING;
-    return is_learning ? router->options.config->election_timeout_ms / 4 : election_ms_max(router);
+    bool is_recovering =
+        router->raft->leader && router->silent_ms &&
+        loop_now_ms(router->options.loop) - router->silent_ms < election_ms_max(router);
+    if (is_learning)
+        return router->options.config->election_timeout_ms / 4;
+    return (is_recovering ? 2 : 1) * election_ms_max(router);
 }
 
 static bool may_hold_for(const struct router *router, const struct request *request, uint64_t ms)
@@ -358,6 +365,7 @@ void router_on_role(struct router *router)
 
 void router_on_silent(struct router *router, uint64_t member)
 {
+    router->silent_ms = loop_now_ms(router->options.loop);
     for (struct request *sent = TAILQ_FIRST(&router->forwarded); sent;
          sent = TAILQ_NEXT(sent, link))
         if (sent->leader == member)

@@ -139,6 +139,27 @@ START_TEST(test_write_waits_before_a_full_socket_and_is_refused_in_time)
 }
 END_TEST
 
+/* The leader is heard, but answers no PING. */
+START_TEST(test_write_is_held_longer_only_just_after_a_silence)
+{
+    start_follower();
+    members.are_silent = true;
+    struct call *early = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(early), PENDING);
+    follow_for(ELECTION_MS);
+    events_on_silent(&raftd, OTHER);
+    follow_for(2 * ELECTION_MS - STEP_MS);
+    struct call *late = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(early), PENDING);
+    follow_for(2 * STEP_MS);
+    ck_assert_uint_eq(status_of(early), PROTO_STATUS_UNAVAILABLE);
+    follow_for(2 * ELECTION_MS);
+    ck_assert_uint_eq(status_of(late), PROTO_STATUS_UNAVAILABLE);
+    ck_assert_uint_eq(members.forwards, 0);
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_write_waits_for_a_silent_leader_until_another_one_leads)
 {
     start_follower();
@@ -425,7 +446,8 @@ UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_ter
           test_write_that_never_left_is_repeated,
           test_write_waits_before_a_full_socket_and_is_refused_in_time,
           test_write_waits_for_a_silent_leader_until_another_one_leads,
-          test_read_does_not_wait_for_a_silent_connection, test_read_follows_the_leaders,
+          test_read_does_not_wait_for_a_silent_connection,
+          test_write_is_held_longer_only_just_after_a_silence, test_read_follows_the_leaders,
           test_lease_call_follows_the_leaders, test_changes_are_not_repeated_for_a_new_leader,
           test_forwarded_read_is_not_forwarded_again,
           test_only_requests_for_the_leader_can_be_forwarded,
