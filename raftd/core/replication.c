@@ -110,7 +110,7 @@ void raft_on_bytes_arrived(struct raft *raft, const struct raft_event *event,
         progress->stall_ms = progress->lag_ms = 0;
 }
 
-/* Copies would only wait behind them. But they may never arrive, so the member goes on lagging. */
+/* Copies would only arrive after them. But they may never arrive, so the member goes on lagging. */
 void raft_on_entries_late(struct raft *raft, const struct raft_event *event,
                           struct raft_update *update)
 {
