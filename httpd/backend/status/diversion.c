@@ -130,9 +130,10 @@ uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)
     return MIN(ms, left_ms + front->config->election_timeout_ms / 4);
 }
 
-bool diversion_ends_watches(const struct front *front)
+bool diversion_ends_watches(const struct front *front, uint32_t conditions)
 {
-    if (front->diversion.level == CLIENTS_READS_DRAINED)
+    if (front->diversion.level == CLIENTS_READS_DRAINED &&
+        !(conditions & (IS(storaged_down) | IS(storaged_hangs))))
         return loop_now_ms(front->loop) < front->diversion.changed_ms + HTTPD_GREETING_DELAY_MS;
     return diversion_reason(front);
 }

@@ -20,7 +20,8 @@ bool diversion_at_turn_end(struct front *front, uint32_t conditions);
 /* For how long a read may wait, instead of `ms`. If reads are going to be drained, that is for the rest of
  * the patience, and from then on just long enough for a node that can still serve them. */
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms);
-/* If only reads are drained, a watch that comes back has no other node, and late events are better than none. */
-bool diversion_ends_watches(const struct front *front);
+/* If only reads are drained, a watch that comes back has no other node, and late events are better than none.
+ * But without storaged, it would get none. */
+bool diversion_ends_watches(const struct front *front, uint32_t conditions);
 /* Why connections are ended. NULL: they are not. */
 const struct reason *diversion_reason(const struct front *front);

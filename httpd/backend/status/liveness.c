@@ -114,7 +114,8 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,
-        [LIVENESS_DIVERTED] = diversion_ends_watches(front) && state->kind != AVAILABILITY_REMOVED,
+        [LIVENESS_DIVERTED] =
+            diversion_ends_watches(front, conditions) && state->kind != AVAILABILITY_REMOVED,
         [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED,
     };
     unsigned before = liveness->faults;

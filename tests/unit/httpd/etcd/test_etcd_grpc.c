@@ -478,7 +478,11 @@ START_TEST(test_node_that_can_forward_serves_clients_that_return)
         expect_status(0);
         send_wait(1, "");
         HTTP2_WAIT_FOR(&client, call.has_head);
-        ck_assert(!diversion_ends_watches(&fixture.front) && !call.has_ended && client.last_id < 0);
+        if (rows[i] == IS(storaged_hangs))
+            HTTP2_WAIT_FOR(&client, call.has_ended); /* the watch would get no event */
+        else
+            ck_assert(!diversion_ends_watches(&fixture.front, rows[i]) && !call.has_ended);
+        ck_assert_int_lt(client.last_id, 0);
         end();
     }
 }
