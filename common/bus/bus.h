@@ -127,6 +127,8 @@ void bus_client_flush(struct bus_client *client);
 size_t bus_client_unsent_bytes(const struct bus_client *client);
 /* Whether a message would have to wait, because the socket has not taken the earlier ones. */
 bool bus_client_is_blocked(const struct bus_client *client);
+/* Lets the kernel send the present connection's bytes no faster than this. 0: there is no limit. */
+void bus_client_pace(struct bus_client *client, uint64_t bytes_per_s);
 unsigned bus_client_calls_count(const struct bus_client *client);
 /* The number of bytes of the current connection that have arrived at the server's machine. */
 uint64_t bus_client_delivered_bytes(const struct bus_client *client);

@@ -175,6 +175,12 @@ bool bus_client_is_blocked(const struct bus_client *client)
     return client->stream && bus_stream_is_blocked(client->stream);
 }
 
+void bus_client_pace(struct bus_client *client, uint64_t bytes_per_s)
+{
+    if (client->stream)
+        bus_stream_pace(client->stream, bytes_per_s);
+}
+
 unsigned bus_client_calls_count(const struct bus_client *client)
 {
     unsigned count = 0;

@@ -583,6 +583,13 @@ bool bus_stream_is_blocked(struct bus_stream *stream)
     return !transfer_is_idle(&stream->send);
 }
 
+void bus_stream_pace(struct bus_stream *stream, uint64_t bytes_per_s)
+{
+    uint32_t rate = bytes_per_s && bytes_per_s < UINT32_MAX ? (uint32_t)bytes_per_s : UINT32_MAX;
+    if (stream->socket_fd >= 0)
+        (void)setsockopt(stream->socket_fd, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, sizeof(rate));
+}
+
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream)
 {
     int kept_bytes = 0; /* bytes that the kernel keeps until the peer has acknowledged them */

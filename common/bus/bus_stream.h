@@ -86,6 +86,8 @@ bool bus_stream_is_key_named(const struct bus_stream *stream);
 size_t bus_stream_unsent_bytes(struct bus_stream *stream);
 /* Whether a write is waiting for the socket. */
 bool bus_stream_is_blocked(struct bus_stream *stream);
+/* As bus_client_pace. Without effect if the socket is unknown. */
+void bus_stream_pace(struct bus_stream *stream, uint64_t bytes_per_s);
 /* The number of bytes that the peer's kernel has received. If the socket is unknown: that this
  * kernel has accepted. */
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream);

@@ -136,6 +136,7 @@ static void on_up(void *context)
     peer->counters.connects++;
     peer->counters.is_down = false;
     link->pings = (struct peer_pings){0};
+    link->pace = (struct peer_pace){0};
     link->has_sent_port = false;
     if (link->kind == CONTROL)
         control_on_up(peer);

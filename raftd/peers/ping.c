@@ -107,6 +107,7 @@ static void watch_bytes(struct peer *peer)
     }
     if (pings->delivered_bytes >= before_bytes + PEERS_ARRIVED_BYTES_MIN)
         events_on_bytes_arrived(peer->peers->options.raftd, peer->number);
+    peer_pace(peer, pings->delivered_bytes - before_bytes);
     if (pings->count && pings->answered_us < link->entries_us)
         events_on_entries_late(peer->peers->options.raftd, peer->number);
 }

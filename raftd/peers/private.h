@@ -11,7 +11,7 @@
 
 enum { CONTROL, BULK, LINKS };
 
-/* ---- another node (peers.c, link.c, ping.c) ---- */
+/* ---- another node (peers.c, link.c, ping.c, pace.c) ---- */
 
 /* One connection. */
 struct peer_link {
@@ -30,6 +30,9 @@ struct peer_link {
         uint64_t alive_bytes;     /* and when they were last a sign of life */
         bool is_suspect;          /* `control` has been silent since the last answer */
     } pings;
+    struct peer_pace {
+        uint64_t measured, limit, lowest; /* in bytes per second; without a limit, that is 0 */
+    } pace;
     uint64_t entries_us; /* when ENTRIES was last sent */
 };
 
@@ -91,6 +94,8 @@ void peer_link_on_alive(struct peer_link *link);
 /* Call every PEERS_PING_MS, after peer_watch_silence. */
 void peer_ping(struct peer *peer);
 void peer_watch_silence(struct peer *peer);
+/* So many bytes of `bulk` have arrived in the last PEERS_PING_MS. */
+void peer_pace(struct peer *peer, uint64_t arrived_bytes);
 /* Tells this member which others have moved, and the others whether this one has. */
 void peer_introduce(const struct peer *peer);
 /* Logs once that the peer cannot be reached, and why. */

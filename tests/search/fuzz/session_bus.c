@@ -354,6 +354,12 @@ bool bus_client_is_blocked(const struct bus_client *client)
     return false;
 }
 
+void bus_client_pace(struct bus_client *client, uint64_t bytes_per_s)
+{
+    (void)client;
+    (void)bytes_per_s;
+}
+
 unsigned bus_client_calls_count(const struct bus_client *client)
 {
     unsigned count = 0;
