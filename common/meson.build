@@ -52,6 +52,7 @@ bus_lib = static_library('bus',
   'bus/bus_lookup.c',
   'bus/bus_server.c',
   'bus/bus_stream.c',
+  'bus/bus_transfer.c',
   dependencies: [common_dep, nng, dl, threads], implicit_include_directories: false)
 bus_dep = declare_dependency(link_with: bus_lib, dependencies: [common_dep, nng, dl])
 

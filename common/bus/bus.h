@@ -132,6 +132,9 @@ void bus_client_pace(struct bus_client *client, uint64_t bytes_per_s);
 unsigned bus_client_calls_count(const struct bus_client *client);
 /* The number of bytes of the current connection that have arrived at the server's machine. */
 uint64_t bus_client_delivered_bytes(const struct bus_client *client);
+/* How long ago TCP has last retransmitted bytes that are still not acknowledged. 0: it has not, or that
+ * is unknown. */
+uint64_t bus_client_retransmitted_ms(const struct bus_client *client);
 /* Must be called after the keys have changed. If the connection does not use the first key, it is
  * replaced. No call is lost: the client waits for the replies, and new calls fail with BUS_DOWN
  * until then, but it waits no longer than LIMIT_KEY_CHANGE_MS_MAX. */

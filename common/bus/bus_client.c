@@ -194,6 +194,11 @@ uint64_t bus_client_delivered_bytes(const struct bus_client *client)
     return client->stream ? bus_stream_delivered_bytes(client->stream) : 0;
 }
 
+uint64_t bus_client_retransmitted_ms(const struct bus_client *client)
+{
+    return client->stream ? bus_stream_retransmitted_ms(client->stream) : 0;
+}
+
 bool bus_client_is_up(const struct bus_client *client)
 {
     return client->state >= CLIENT_UP;

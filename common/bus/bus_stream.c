@@ -7,6 +7,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -26,90 +28,6 @@
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */
 /* What is encrypted in one turn of the loop, so that a large frame does not delay heartbeats. */
 #define ENCRYPTED_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT)
-
-int bus_errno(int nng_code)
-{
-    static const struct {
-        int nng_code, code;
-    } table[] = {
-        {0, 0},
-        {NNG_ENOMEM, -ENOMEM},
-        {NNG_EAGAIN, -EAGAIN},
-        {NNG_EADDRINUSE, -EADDRINUSE},
-        {NNG_EADDRINVAL, -EADDRNOTAVAIL},
-        {NNG_EPERM, -EPERM},
-        {NNG_ENOFILES, -EMFILE},
-        {NNG_ENOSPC, -ENOSPC},
-        {NNG_ECLOSED, -EBADF},
-        {NNG_ENOTSUP, -ENOTSUP},
-        {NNG_ENOENT, -ENOENT},
-        {NNG_ECONNREFUSED, -ECONNREFUSED},
-        {NNG_ECONNRESET, -ECONNRESET},
-        {NNG_ECONNABORTED, -ECONNABORTED},
-        {NNG_EUNREACHABLE, -EHOSTUNREACH},
-        {NNG_ETIMEDOUT, -ETIMEDOUT},
-    };
-    for (unsigned i = 0; i < sizeof(table) / sizeof(*table); i++)
-        if (table[i].nng_code == nng_code)
-            return table[i].code;
-    return nng_code & NNG_ESYSERR ? -(nng_code & ~NNG_ESYSERR) : -EIO;
-}
-
-/* ---- transfer ---- */
-
-/* IDLE --begin--> BUSY --callback of nng--> DONE --take--> IDLE */
-enum transfer_state { IDLE, BUSY, DONE };
-
-static void transfer_on_done(void *context)
-{
-    struct bus_transfer *transfer = context;
-    atomic_store(&transfer->state, DONE);
-    loop_wakeup_send(transfer->wakeup);
-}
-
-int bus_transfer_init(struct bus_transfer *transfer, struct loop_wakeup *wakeup)
-{
-    transfer->wakeup = wakeup;
-    atomic_init(&transfer->state, IDLE);
-    return bus_errno(nng_aio_alloc(&transfer->aio, transfer_on_done, transfer));
-}
-
-void bus_transfer_end(struct bus_transfer *transfer, bool makes_connection)
-{
-    if (!transfer->aio)
-        return;
-    nng_aio_stop(transfer->aio);
-    if (makes_connection && atomic_load(&transfer->state) == DONE &&
-        nng_aio_result(transfer->aio) == 0) {
-        nng_stream_close(
-            nng_aio_get_output(transfer->aio, 0)); /* nng_stream_free alone closes it later */
-        nng_stream_free(nng_aio_get_output(transfer->aio, 0));
-    }
-    nng_aio_free(transfer->aio);
-    transfer->aio = NULL;
-}
-
-void bus_transfer_begin(struct bus_transfer *transfer)
-{
-    assert(atomic_load(&transfer->state) == IDLE);
-    atomic_store(&transfer->state, BUSY);
-}
-
-bool bus_transfer_take(struct bus_transfer *transfer, int *ret_code)
-{
-    if (atomic_load(&transfer->state) != DONE)
-        return false;
-    *ret_code = nng_aio_result(transfer->aio);
-    atomic_store(&transfer->state, IDLE);
-    return true;
-}
-
-static bool transfer_is_idle(const struct bus_transfer *transfer)
-{
-    return atomic_load(&transfer->state) == IDLE;
-}
-
-/* ---- stream ---- */
 
 /* Frames in the order in which they are sent. */
 struct frames {
@@ -396,7 +314,7 @@ static void stream_flush(void *context)
     stream_check_sent(stream);
     if (stream->plain.length)
         stream_encrypt(stream);
-    while (!stream->has_ended && !stream->is_peer_gone && transfer_is_idle(&stream->send) &&
+    while (!stream->has_ended && !stream->is_peer_gone && bus_transfer_is_idle(&stream->send) &&
            stream_unwritten_bytes(stream)) {
         stream_write(stream);
         stream_check_sent(stream);
@@ -540,7 +458,7 @@ static void queue_without_copy(struct bus_stream *stream, struct buffer *body, b
     *body = empty;
     if (at_once)
         stream_flush(stream);
-    if (stream_unwritten_bytes(stream) || !transfer_is_idle(&stream->send))
+    if (stream_unwritten_bytes(stream) || !bus_transfer_is_idle(&stream->send))
         return;
     frames_clear(&stream->sending);
     stream->sent = 0;
@@ -580,7 +498,7 @@ size_t bus_stream_unsent_bytes(struct bus_stream *stream)
 bool bus_stream_is_blocked(struct bus_stream *stream)
 {
     stream_check_sent(stream);
-    return !transfer_is_idle(&stream->send);
+    return !bus_transfer_is_idle(&stream->send);
 }
 
 void bus_stream_pace(struct bus_stream *stream, uint64_t bytes_per_s)
@@ -598,6 +516,15 @@ uint64_t bus_stream_delivered_bytes(struct bus_stream *stream)
         (void)ioctl(stream->socket_fd, SIOCOUTQ, &kept_bytes);
     uint64_t kept = (uint64_t)kept_bytes;
     return kept < stream->written_bytes ? stream->written_bytes - kept : 0;
+}
+
+uint64_t bus_stream_retransmitted_ms(const struct bus_stream *stream)
+{
+    struct tcp_info info = {0};
+    if (stream->socket_fd >= 0)
+        (void)getsockopt(stream->socket_fd, IPPROTO_TCP, TCP_INFO, &info,
+                         &(socklen_t){sizeof(info)});
+    return info.tcpi_retransmits ? info.tcpi_last_data_sent : 0;
 }
 
 uint64_t bus_stream_position(const struct bus_stream *stream)

@@ -17,35 +17,10 @@
 #pragma once
 
 #include "common/bus/bus.h"
+#include "common/bus/bus_transfer.h"
 #include "common/bus/frame.h"
 #include "common/bus/tls.h"
 #include "common/loop.h"
-
-#include <nng/nng.h>
-#include <stdatomic.h>
-
-/* Converts an error number of nng to a negative errno. */
-int bus_errno(int nng_code);
-
-/* ---- transfer: one operation of nng at a time ---- */
-
-struct bus_transfer {
-    nng_aio *aio;
-    struct loop_wakeup *wakeup;
-    atomic_int state;
-};
-
-int bus_transfer_init(struct bus_transfer *transfer, struct loop_wakeup *wakeup);
-/* Cancels the transfer, waits for its callback and frees it. If `makes_connection`, also closes a
- * connection that was established but not taken. */
-void bus_transfer_end(struct bus_transfer *transfer, bool makes_connection);
-/* Must be called before the aio is passed to nng. */
-void bus_transfer_begin(struct bus_transfer *transfer);
-/* Returns true once for each finished transfer, with nng's error number in *ret_code. The transfer
- * can then be used again. */
-bool bus_transfer_take(struct bus_transfer *transfer, int *ret_code);
-
-/* ---- stream ---- */
 
 struct bus_stream;
 
@@ -91,6 +66,7 @@ void bus_stream_pace(struct bus_stream *stream, uint64_t bytes_per_s);
 /* The number of bytes that the peer's kernel has received. If the socket is unknown: that this
  * kernel has accepted. */
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream);
+uint64_t bus_stream_retransmitted_ms(const struct bus_stream *stream);
 /* The total length of all frames so far, including those that were discarded. */
 uint64_t bus_stream_position(const struct bus_stream *stream);
 /* During on_end: the peer cannot have received a frame that ends after the returned position. */

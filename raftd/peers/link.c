@@ -8,7 +8,7 @@
  *   working --silence--> silent, with a spare --the link answers--> working; the spare is closed
  *                                             --the spare is up---> the two change places
  *
- * A link that was replaced stays open as the spare until its calls have ended. */
+ * A link that was replaced stays open as the spare until its calls have ended, or it is forgotten. */
 #include "raftd/peers/private.h"
 
 #include "common/limits.h"
@@ -135,6 +135,7 @@ static void on_up(void *context)
         return; /* the link in use has answered first */
     peer->counters.connects++;
     peer->counters.is_down = false;
+    link->up_ms = loop_now_ms(peer->peers->options.loop);
     link->pings = (struct peer_pings){0};
     link->pace = (struct peer_pace){0};
     link->has_sent_port = false;
@@ -232,14 +233,27 @@ void peer_disconnect(struct peer *peer)
     }
 }
 
+/* TCP has retransmitted on a replaced link while its successor worked, and nothing was acknowledged. Its
+ * calls are then lost, not late. Front ends have only a few in flight, and must not wait for them. */
+static bool is_forgotten_by_network(const struct peer_link *replaced)
+{
+    const struct peer *peer = replaced->peer;
+    uint64_t ago_ms = bus_client_retransmitted_ms(replaced->client);
+    return peer_is_up(peer, replaced->kind) &&
+           ago_ms > 2 * peer->counters.round_trip_us / 1000 + PEERS_ACKNOWLEDGEMENT_MS_MAX &&
+           ago_ms < loop_now_ms(peer->peers->options.loop) - peer->links[replaced->kind]->up_ms;
+}
+
 void peer_close_unused(struct peer *peer)
 {
     for (int i = 0; i < LINKS; i++) {
         struct peer_link *spare = peer->spares[i];
-        bool has_calls =
-            link_is_open(spare) && bus_client_calls_count(spare->client) > spare->pings.count;
-        if (spare->client && !has_calls && !peer->links[i]->is_silent)
+        if (!spare->client || peer->links[i]->is_silent)
+            continue;
+        if (!link_is_open(spare) || bus_client_calls_count(spare->client) == spare->pings.count)
             link_close(spare);
+        else if (is_forgotten_by_network(spare))
+            bus_client_reset(spare->client);
     }
 }
 

@@ -56,10 +56,11 @@
 /* A member is far away if so many PINGs in a row have taken longer. A few can be late on a busy machine. */
 #define PEERS_NEAR_US_MAX 10000u
 #define PEERS_FAR_PINGS 8u
-#define PEERS_ARRIVED_BYTES_MIN 4096u /* more than pings and greetings */
-#define PEERS_UNLISTED_MS_MAX 10000u  /* its next greeting makes it known again */
-#define PEERS_ABSENCE_MS 5000u        /* then it is logged that a member cannot be reached */
-#define PEERS_ADDRESS_MS 2000u        /* each of the two addresses is tried at least so long */
+#define PEERS_ARRIVED_BYTES_MIN 4096u    /* more than pings and greetings */
+#define PEERS_ACKNOWLEDGEMENT_MS_MAX 50u /* beyond two round trips, TCP has acknowledged bytes */
+#define PEERS_UNLISTED_MS_MAX 10000u     /* its next greeting makes it known again */
+#define PEERS_ABSENCE_MS 5000u           /* then it is logged that a member cannot be reached */
+#define PEERS_ADDRESS_MS 2000u           /* each of the two addresses is tried at least so long */
 #define PEERS_KEYS_MS 500u /* from one check whether cluster_key_file has changed to the next */
 
 struct peers;

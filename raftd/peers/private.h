@@ -33,6 +33,7 @@ struct peer_link {
     struct peer_pace {
         uint64_t measured, limit, lowest; /* in bytes per second; without a limit, that is 0 */
     } pace;
+    uint64_t up_ms;      /* since when it is connected */
     uint64_t entries_us; /* when ENTRIES was last sent */
 };
 

@@ -248,6 +248,8 @@ test('slow_links', slow_links, suite: 'integration', timeout: 300, depends: bina
   args: [meson.project_build_root(), 'Distance', 'Stalls', 'Firewall', 'Invitation'])
 test('slow_links_default_timeouts', slow_links, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'DefaultTimeouts'])
+test('forgotten_connections', find_program('cluster/forgotten_connections.py'), suite: ['nightly', 'faults'], timeout: 600,
+  depends: binaries, args: meson.project_build_root())
 test('slow_links_nightly', slow_links, suite: ['nightly', 'faults'], timeout: 1800, depends: binaries,
   args: [meson.project_build_root(), 'Outage', 'GreatDistance', 'Replacement'])
 

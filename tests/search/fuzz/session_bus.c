@@ -374,6 +374,12 @@ uint64_t bus_client_delivered_bytes(const struct bus_client *client)
     return 0;
 }
 
+uint64_t bus_client_retransmitted_ms(const struct bus_client *client)
+{
+    (void)client;
+    return 0;
+}
+
 uint64_t bus_client_tried_ms(const struct bus_client *client)
 {
     return loop_now_ms(client->options.loop) - client->began_ms;
