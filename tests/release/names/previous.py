@@ -17,6 +17,7 @@ from support.lib.node import output_of
 from support.lib.timing import wait_for
 
 BUILD, PREVIOUS = sys.argv[1], os.environ["CONURE_PREVIOUS"]
+SEAL_BYTES = 40
 REFUSAL = re.compile(r"the entries after revision (\d+) need a later release")
 
 
@@ -54,7 +55,11 @@ def check_data_is_refused(folder: pathlib.Path, cluster_id: str) -> None:
     changed = [path for path in before | after if before.get(path) != after.get(path)]
     # recover first notes its intent, which the next start discards (raftd/new_cluster.h), and that the node must look
     # for a rival while it is alone (raftd/members/founding.h).
-    assert changed == [folder / "node1/raft/hard_state", folder / "node1/raft/founding"], changed
+    log = folder / "node1/raft/00000000000000000001.log"
+    assert set(changed) == {log, folder / "node1/raft/hard_state", folder / "node1/raft/founding"}, changed
+    # Closing the log seals it, in the zeros after its records (raftd/disk/README.md).
+    records = before[log].rstrip(b"\0")
+    assert after[log].startswith(records) and len(after[log][len(records):].strip(b"\0")) <= SEAL_BYTES
     with contextlib.closing(names.make_node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")) as node:
         node.log.unlink()
         node.spawn()
