@@ -8,6 +8,9 @@
 
 #include <stdlib.h>
 
+/* A log that has no space, or receives no entries, does not learn of commits either. */
+#define MISSES_COMMITS (IS(disk_stalled) | IS(lagging))
+
 struct liveness {
     struct front *front;
     unsigned streams;
@@ -44,9 +47,8 @@ static void on_status(void *context, const struct node_status *status)
     struct liveness *liveness = context;
     unsigned error = status->errors[UPSTREAM_STORAGED];
     uint64_t applied = status->store.applied_index;
-    /* A log without space does not learn of commits either. */
     bool is_behind = applied < liveness->committed ||
-                     (liveness->front->availability.conditions & IS(disk_stalled));
+                     (liveness->front->availability.conditions & MISSES_COMMITS);
     liveness->is_probing = false;
     liveness->is_store_silent = error == PROTO_STATUS_TIMEOUT || error == PROTO_STATUS_BUSY;
     liveness->is_store_stuck = status->storaged_up && applied == liveness->applied && is_behind;
@@ -126,7 +128,7 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
     if (liveness->faults & ~before)
         check_streams(front);
     if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck ||
-         (conditions & IS(disk_stalled))) &&
+         (conditions & MISSES_COMMITS)) &&
         !loop_timer_is_set(&liveness->probe_timer))
         loop_timer_set(front->loop, &liveness->probe_timer,
                        loop_now_ms(front->loop) + LIVENESS_PROBE_MS, probe, liveness);

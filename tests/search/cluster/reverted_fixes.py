@@ -76,11 +76,11 @@ REVERTED = [
         ("raftd/core/roles.c", "|| is_disk_hung(raft))", "|| raft->disk_ms >= raft->timing.disk_ms)"),
     ]),
     ("a node whose disk has long hung accepts a watch", "18ceb8e3", "drill.* expects 503|stalls", [
-        ("httpd/backend/status/liveness.c", "|| (conditions & IS(disk_stalled)))", ")"),
+        ("httpd/backend/status/liveness.c", "|| (conditions & MISSES_COMMITS))", ")"),
     ]),
     # ---- release 0.8 ----
     ("one late PING closes both connections", "6894940a", "disturbance", [
         ("raftd/peers/ping.c", "pings->count == PEERS_PINGS_MAX ||", "pings->count ||"),
-        ("raftd/peers/ping.c", "return PEERS_SILENCES_MAX * peer", "return peer"),
+        ("raftd/peers/link.c", "if (!peer->spares[link->kind]->client) {", "if (true) {"),
     ]),
 ]

@@ -423,20 +423,25 @@ static void expect_renewal(struct http2_call *keep_alive)
     ck_assert(!keep_alive->has_ended);
 }
 
+/* A lagging node does not even learn of the commits. */
 START_TEST(test_only_watches_end_if_nothing_is_applied)
 {
-    static const struct raft_status ahead = {.state = RAFT_STATE_FOLLOWER, .commit_index = 2};
-    struct http2_call keep_alive;
-    begin_wait(1, "");
-    http2_call_open(&keep_alive, &client, STREAM, NULL);
-    fixture.raft_status = &ahead;
-    fixture.on_storaged = play_stuck_storaged;
-    fixture.plays_store_status = true;
-    hurry_until_ended();
-    expect_trailer("etcdserver: server stopped");
-    expect_renewal(&keep_alive);
-    end();
-    http2_call_free(&keep_alive);
+    for (unsigned is_lagging = 0; is_lagging < 2; is_lagging++) {
+        struct raft_status raft = {.state = RAFT_STATE_FOLLOWER,
+                                   .commit_index = is_lagging ? 0 : 2};
+        struct http2_call keep_alive;
+        begin_wait(1, "");
+        http2_call_open(&keep_alive, &client, STREAM, NULL);
+        fixture.raft_status = &raft;
+        fixture.on_storaged = play_stuck_storaged;
+        fixture.plays_store_status = true;
+        fixture_set_conditions(&fixture, condition_if(is_lagging, IS(lagging)));
+        hurry_until_ended();
+        expect_trailer("etcdserver: server stopped");
+        expect_renewal(&keep_alive);
+        end();
+        http2_call_free(&keep_alive);
+    }
 }
 END_TEST
 
