@@ -22,12 +22,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define WARNINGS_MAX 20
+
 static const char *check_path, *dump_path, *load_path, *stat_path, *restore_path, *position;
 static const char *moment, *moments_path, *is_survey, *follows, *import_path, *salvage_path;
 static const struct config_flag flags[] = {
     {"check", "FILE",
      "check every page of FILE, a conure.db or a backup, and print findings; exits with 0 if there "
-     "are none, 1 if FILE is damaged, 2 if it cannot be opened or is in use",
+     "are none, 1 if FILE is damaged, 2 if it cannot be opened or is in use; inconsistent system "
+     "records in a conure.db only cause warnings",
      &check_path},
     {"dump", "FILE",
      "write the records of FILE to stdout as lines of JSON; exits with 1 if FILE is damaged or "
@@ -96,12 +99,36 @@ static int check_backup(const char *path, struct error *error)
     return code;
 }
 
+static void tool_on_warning(void *count, const char *line)
+{
+    if (++*(long *)count <= WARNINGS_MAX)
+        fprintf(stderr, "warning: %s\n", line);
+}
+
+/* Returns 1 if a page cannot be read any more. Contradictions are no damage: a repair or a restore
+ * would copy them. */
+static long check_records(const char *path, struct error *error)
+{
+    long warnings = 0, code = tools_check_records(path, tool_on_warning, &warnings, error);
+    if (warnings)
+        fprintf(
+            stderr,
+            "warning: the system records are inconsistent (%ld warnings, at most %d are shown). "
+            "Please report this as a bug.\n",
+            warnings, WARNINGS_MAX);
+    if (code == -EBADMSG)
+        tool_on_finding(NULL, error->text);
+    return code == -EBADMSG ? 1 : code < 0 ? code : 0;
+}
+
 static int run_check(const char *path, struct error *error)
 {
     if (restore_is_backup(path))
         return check_backup(path, error);
     long findings = tools_check(path, tool_on_finding, tools_show_progress, "pages checked", error);
     tools_end_progress();
+    if (!findings)
+        findings = check_records(path, error);
     if (findings < 0)
         return (int)findings;
     printf("%s: %s (%ld findings)\n", path, findings ? "damaged" : "clean", findings);

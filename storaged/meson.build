@@ -106,6 +106,7 @@ storaged_sources = files(
   'store/tokens.c',
   'store/transaction.c',
   'store/users.c',
+  'store/verify.c',
   'store/view_chunks.c',
   'tree/balance.c',
   'tree/bulk.c',

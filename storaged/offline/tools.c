@@ -7,6 +7,7 @@
 #include "storaged/history/change_log.h"
 #include "storaged/offline/ndjson.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/verify.h"
 #include "storaged/tree/reader.h"
 
 #include <errno.h>
@@ -90,6 +91,20 @@ long tools_check(const char *path, verify_report_fn *report, verify_progress_fn 
         return code;
     long findings = verify_view(view, &meta, report, progress, context);
     findings += findings ? 0 : check_changes(view, &meta, report, context);
+    reader_close(view);
+    return findings;
+}
+
+long tools_check_records(const char *path, verify_report_fn *report, void *context,
+                         struct error *error)
+{
+    struct view *view;
+    int code = reader_open(&view, path, &(struct meta){0}, error);
+    if (code)
+        return code;
+    long findings = store_verify_records(view, report, context);
+    if (findings < 0)
+        (void)error_set(error, (int)findings, "%s", pager_damage(view_pager(view)));
     reader_close(view);
     return findings;
 }

@@ -27,6 +27,9 @@ int tools_lock(const char *path, struct error *error);
  * cannot be opened. */
 long tools_check(const char *path, verify_report_fn *report, verify_progress_fn *progress,
                  void *context, struct error *error);
+/* The same for the system records (store/verify.h). -EBADMSG also if a page cannot be read. */
+long tools_check_records(const char *path, verify_report_fn *report, void *context,
+                         struct error *error);
 /* Writes all keys in order, and the last line (ndjson.h); system records are left out.
  * TOOLS_FAILED: a page is damaged, or `out` cannot be written. Otherwise errors as in pager_open. */
 int tools_dump(const char *path, FILE *out, struct error *error);

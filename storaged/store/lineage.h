@@ -19,6 +19,9 @@
 #include "storaged/store/store.h"
 #include "storaged/tree/bulk.h"
 
+/* The MESSAGES_VERSION (proto/hello.h) of the first release that reads origins in records. */
+#define ORIGINS_SINCE 7u
+
 /* The state whose records are asked for: the current one, until the next change, or that of a view. */
 struct lineages {
     struct tree system;

@@ -16,7 +16,6 @@
 
 /* The MESSAGES_VERSION (proto/hello.h) of the first release that reads plain runs (tree/page.h). */
 #define PLAIN_RUNS_SINCE 6u
-#define ORIGINS_SINCE 7u /* the same for origins in records */
 
 /* ---- opening and closing ---- */
 

@@ -16,7 +16,7 @@ import unittest
 import urllib.error
 from typing import Any
 
-from support.lib.node import EtcdNode, Member, Node, output_of
+from support.lib.node import EtcdNode, Member, Node, check_store, output_of
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 
@@ -84,7 +84,7 @@ class History(unittest.TestCase):
         self.report = subprocess.run([BUILD / "conure-launch", "restore", self.file, f"--data-dir={node.data}",
                                       f"--node-id={node.name}"], check=True, text=True, stdout=subprocess.PIPE,
                                      stderr=subprocess.STDOUT).stdout
-        output_of(BUILD / "conure-storaged", "--check", node.data / "store/conure.db")
+        check_store(BUILD, node.data / "store/conure.db")
         return self.enterContext(node)
 
     def compare(self, node: Node, first: int = 1) -> None:

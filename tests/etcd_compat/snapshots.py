@@ -15,7 +15,7 @@ import tempfile
 import types
 import zipfile
 
-from support.lib.node import EtcdNode, Node
+from support.lib.node import EtcdNode, Node, check_store
 from support.lib.timing import wait_for
 
 ALL = {"key": b"\0", "range_end": b"\0"}
@@ -91,7 +91,7 @@ class Conure(Store, Node):
         super().__init__(BUILD)
         if snapshot:
             self.report = self.restore(snapshot)
-            run("conure-storaged", "--check", f"{self.data}/store/conure.db")
+            check_store(BUILD, f"{self.data}/store/conure.db")
 
     def token(self, name, *rights):
         """Returns the flag of etcdctl."""

@@ -20,6 +20,7 @@ import tempfile
 
 import names
 import users
+from support.lib.node import check_store
 from support.lib.timing import wait_for
 
 ARCHIVES = pathlib.Path(__file__).resolve().parent / "files"
@@ -144,6 +145,7 @@ def check_counting_continues(build, node, reads):
 
 
 def check_node(build, folder, reads, known_users):
+    check_store(build, next(folder.glob("node1/**/conure.db")).resolve())  # 0.1 has no folder store
     with running(build, folder, 401 if known_users else 200) as node:
         if known_users:
             users.check(node, known_users)
@@ -153,7 +155,7 @@ def check_node(build, folder, reads, known_users):
             assert contains(found, expected), f"GET {target}: {found} instead of {expected}"
         write_keys(node, "new")
         check_counting_continues(build, node, reads)
-    run(f"{build}/conure-storaged", "--check", f"{node.data}/store/conure.db")
+    check_store(build, f"{node.data}/store/conure.db")
 
 
 def check(build, archive, folder):
@@ -184,7 +186,7 @@ def check_memtable(build):
     with tempfile.NamedTemporaryFile(prefix="conure-files-") as file:
         file.write(lzma.decompress((ARCHIVES / "0.3.0-memtable.db.xz").read_bytes()))
         file.flush()
-        run(f"{build}/conure-storaged", "--check", file.name)
+        check_store(build, file.name)
 
 
 def main():

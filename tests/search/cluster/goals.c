@@ -32,6 +32,7 @@ static struct {
     {"a start with a memtable"},
     {"a compaction that moves pages"},
     {"a store that shrinks"},
+    {"a store that is verified after a snapshot"},
     {"the default bootstrap_quorum"},
     {"a write over the quota"},
     {"a range delete of several keys"},

@@ -15,7 +15,8 @@ replaced = [
   'statvfs64',
 ]
 # Those that witness.c sees in storaged:
-witnessed = ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk']
+witnessed = ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk', 'quota_update',
+  'storaged_on_install_ended']
 
 simulated = {'implicit_include_directories': false}
 # A shared library, because libgcc.a has a __wrap_pthread_create that would otherwise be linked.
@@ -47,7 +48,7 @@ foreach name, more : {
 endforeach
 
 sim_cluster = executable('conure-sim-cluster', 'damage.c', 'disk_drills.c', 'disturbances.c', 'drills.c', 'excuses.c',
-  'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c',
+  'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c', 'verification.c',
   'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [proto_dep, cjson],
   export_dynamic: true, kwargs: simulated)

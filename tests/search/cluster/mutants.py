@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Builds the daemons with deliberate bugs, one at a time. The simulator must find each,
-except that the bugs of misses.py must fail the test that is named there.
+except that the bugs of misses.py and state_mutants.py must fail the test that is named there.
 
 usage: mutants.py SOURCE_ROOT WORK_DIR [--seeds N] [PART_OF_A_NAME...]
 
@@ -20,6 +20,7 @@ from durability_mutants import DURABILITY_MUTANTS
 from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
 from misses import MISSES
 from reverted_fixes import REVERTED
+from state_mutants import STATE_MUTANTS
 
 TARGET = "tests/search/cluster/conure-sim-cluster"
 CI_SEEDS = 60
@@ -113,7 +114,8 @@ def main():
     mutants = [(name, search(expected), patches) for name, _, expected, patches in REVERTED]
     mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
-    mutants += [(name, functools.partial(failure_of_test, *test), patches) for name, _, *test, patches in MISSES]
+    mutants += [(name, functools.partial(failure_of_test, *test), patches)
+                for name, _, *test, patches in MISSES + STATE_MUTANTS]
     mutants = [mutant for mutant in mutants if any(part in mutant[0] for part in options.names)]
     if not mutants:
         parser.error("no mutant has such a name")

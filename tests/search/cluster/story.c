@@ -5,6 +5,7 @@
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/operator.h"
 #include "tests/search/cluster/plan.h"
+#include "tests/search/cluster/verification.h"
 
 #include <sys/param.h>
 
@@ -94,7 +95,9 @@ static void *tell_story(void *context)
     require_all_ready("the last fault");
     operator_await_repairs(0);
     bulk_await_end();
+    verification_run(now_us + RECOVERY_US); /* the last leases still exist */
     operator_check_final_state(now_us + RECOVERY_US);
+    verification_run(now_us + RECOVERY_US);
     if (plan.needs_all_seeds && one_in(2))
         end_in_disaster();
     else

@@ -1,10 +1,15 @@
-/* Is linked into storaged, and shows the ledger each change that it applies. It also notes the goals that no log shows. */
+/* Is linked into storaged, and shows the ledger each change that it applies. It also notes the goals that no log shows,
+ * and verifies the store. */
 #include "storaged/history/recent.h"
+#include "storaged/parts.h"
 #include "storaged/serve/scan/scan.h"
+#include "storaged/store/live_size.h"
+#include "storaged/store/verify.h"
 #include "storaged/tree/compact.h"
 #include "storaged/tree/memtable.h"
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
+#include "tests/search/cluster/verification.h"
 
 #define WRAP(type, name, ...)                                                                      \
     type __real_##name(__VA_ARGS__);                                                               \
@@ -57,4 +62,30 @@ WRAP(int, scan_walk, struct scan *scan, scan_take_fn *take, struct buffer *chunk
     if (scan->keys)
         goal_reach("a scan of several chunks");
     return __real_scan_walk(scan, take, chunk);
+}
+
+/* Returns false at a page that cannot be read. */
+static bool verify(const struct quota *quota)
+{
+    if (store_verify(quota->store, verification_on_finding, NULL) < 0)
+        return false;
+    if (quota->bytes && !quota->count.is_queued && !live_size_is_complete(quota->store))
+        verification_on_finding(NULL, "nothing counts its keys for the quota");
+    return true;
+}
+
+WRAP(void, storaged_on_install_ended, void *context, bool is_installed)
+{
+    struct storaged *storaged = context;
+    __real_storaged_on_install_ended(context, is_installed);
+    if (is_installed && verify(&storaged->quota))
+        goal_reach("a store that is verified after a snapshot");
+}
+
+/* storaged calls this in each turn, between entries. */
+WRAP(bool, quota_update, struct quota *quota, bool is_replaying)
+{
+    if (verification_is_due() && verify(quota))
+        verification_note_done();
+    return __real_quota_update(quota, is_replaying);
 }

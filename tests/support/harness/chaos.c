@@ -203,7 +203,7 @@ static void check_files(struct cluster *cluster)
         node_stop(&cluster->nodes[i]);
         int code = run_command(output, sizeof(output), "%s --check %s/conure.db",
                                binary("conure-storaged"), cluster->nodes[i].data);
-        ck_assert_msg(code == 0, "%s", output);
+        ck_assert_msg(code == 0 && !strstr(output, "warning:"), "%s", output);
     }
 }
 

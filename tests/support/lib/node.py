@@ -26,6 +26,12 @@ def output_of(*command):
     return done.stdout.strip()
 
 
+def check_store(build, path):
+    """The conure.db must be intact, and its system records consistent."""
+    done = subprocess.run([f"{build}/conure-storaged", "--check", path], capture_output=True, text=True)
+    assert (done.returncode, done.stdout, done.stderr) == (0, f"{path}: clean (0 findings)\n", ""), done
+
+
 def new_secret(build, kind, path):
     """Creates the file of a cluster "key" or of a "token", and returns its path."""
     output_of(f"{build}/conure-launch", f"new-{kind}", path)

@@ -3,7 +3,7 @@ import json
 import re
 import zlib
 
-from support.lib.node import output_of
+from support.lib.node import check_store, output_of
 
 NAME = r'("(?:[^"\\]|\\.)*")'
 RANGE = re.compile(rf"(lost|uncertain): (?:all keys|key {NAME}|keys(?: from {NAME})?(?: before {NAME})?)")
@@ -33,7 +33,7 @@ class Salvaged:
         node.restore(source, "--salvage")
         assert fingerprint(source) == before, "the source has changed"
         store = node.data / "store/conure.db"
-        output_of(f"{node.build}/conure-storaged", "--check", store)
+        check_store(node.build, store)
         self.values = values_in(output_of(f"{node.build}/conure-storaged", "--dump", store))
         self.report, self.ranges = (node.data / "store/salvaged.txt").read_text(), []
         for line in re.findall("(?m)^(?:lost|uncertain):.*", self.report):

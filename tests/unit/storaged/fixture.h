@@ -9,6 +9,7 @@
 #include "proto/message.h"
 #include "storaged/offline/tools.h"
 #include "storaged/store/store.h"
+#include "storaged/store/verify.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -129,10 +130,23 @@ UNUSED static void report(void *context, const char *line)
     fprintf(stderr, "finding: %s\n", line);
 }
 
-UNUSED static void check_clean(void)
+/* For a file with system records that no command writes. */
+UNUSED static void check_pages(void)
 {
     struct error error = {""};
     ck_assert_msg(tools_check(TREE_FILE, report, NULL, NULL, &error) == 0, "%s", error.text);
+}
+
+UNUSED static void check_clean(void)
+{
+    struct error error = {""};
+    check_pages();
+    ck_assert_msg(tools_check_records(TREE_FILE, report, NULL, &error) == 0, "%s", error.text);
+}
+
+UNUSED static void check_state(struct store *store)
+{
+    ck_assert_int_eq(store_verify(store, report, NULL), 0);
 }
 
 UNUSED static void fill_value(uint8_t *value, size_t bytes, uint32_t seed)

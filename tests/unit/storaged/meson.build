@@ -57,6 +57,7 @@ names = [
   'store/test_transaction',
   'store/test_users',
   'tree/test_tree',
+  'store/test_verify',
   'history/test_versions',
   'tree/test_view',
   'serve/test_watches',

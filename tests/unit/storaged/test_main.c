@@ -2,6 +2,8 @@
  * binary. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "storaged/store/system.h"
+
 #include "common/datadir.h"
 
 #include <sys/wait.h>
@@ -24,6 +26,26 @@ static int run_binary(const char *arguments, char *ret_output, size_t output_byt
 
 #define ASSERT_CONTAINS(text, part)                                                                \
     ck_assert_msg(strstr(text, part) != NULL, "'%s' is not in: %s", part, text)
+
+START_TEST(test_main_check_only_warns_of_inconsistent_records)
+{
+    char output[4096];
+    enter_folder();
+    struct store *store = open_store();
+    (void)put(store, "key", 3, "value", 5);
+    for (uint64_t id = 1; id <= 25; id++) {
+        struct system_key key = system_key_of('Z', &id, NULL);
+        ck_assert_int_eq(system_put(store, system_bytes(&key), 1, (struct bytes){0}), 0);
+    }
+    checkpoint(store);
+    store_close(store);
+    ck_assert_int_eq(run_binary("--check " TREE_FILE, output, sizeof(output)), 0);
+    ASSERT_CONTAINS(output, "\\x14: its kind is unknown\nwarning: the system records are "
+                            "inconsistent (25 warnings");
+    ASSERT_CONTAINS(output, TREE_FILE ": clean (0 findings)\n");
+    leave_folder();
+}
+END_TEST
 
 START_TEST(test_main_check_of_a_file_in_use_says_who_has_it)
 {
@@ -73,6 +95,7 @@ int main(int argc, char **argv)
     Suite *suite = suite_create("main");
     TCase *group = tcase_create("main");
     tcase_set_timeout(group, 60);
+    tcase_add_test(group, test_main_check_only_warns_of_inconsistent_records);
     tcase_add_test(group, test_main_check_of_a_file_in_use_says_who_has_it);
     tcase_add_test(group, test_main_directory_instead_of_the_file_exits_permanently);
     suite_add_tcase(suite, group);

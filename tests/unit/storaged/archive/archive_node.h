@@ -207,6 +207,7 @@ static inline void check_restored(const struct restored *moment)
     state_hash_of(store, hash);
     ck_assert_uint_eq(store_applied_index(store), moment->index);
     ck_assert_mem_eq(hash, hashes[moment->index], sizeof(hash));
+    check_state(store);
     store_close(store);
     ck_assert_int_eq(tools_check(RESTORED, report, NULL, NULL, &error), 0);
 }

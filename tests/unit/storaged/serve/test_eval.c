@@ -44,6 +44,7 @@ static void begin(void)
 
 static void end(void)
 {
+    check_state(store);
     buffer_free(&command);
     buffer_free(&reply);
     caller_close(&caller);

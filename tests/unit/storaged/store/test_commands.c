@@ -436,8 +436,10 @@ START_TEST(test_commands_of_earlier_releases_do_the_same)
 {
     enter_folder();
     struct store *store = open_store();
-    for (unsigned i = 0; i < ROWS; i++)
+    for (unsigned i = 0; i < ROWS; i++) {
         check_row(store, &rows[i]);
+        check_state(store);
+    }
     store_close(store);
     leave_folder();
 }

@@ -11,6 +11,7 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
+#include "storaged/tree/cursor.h"
 
 #include <stdlib.h>
 
@@ -204,72 +205,22 @@ static void count_versions(void)
     counted_from = store_applied_index(store);
 }
 
-/* ---- the records (leases.h and locks.h) ---- */
+/* ---- the records ---- */
 
-struct counts {
-    uint64_t leases, keys, members, members_of_leases, waiting, memberships, rewritten;
-};
-
-static void check_key(struct bytes key, uint64_t lease)
+static int count_origin(void *count, const struct tree_record *record)
 {
-    struct system_key member = system_key_of('K', &lease, &key);
-    struct lease_info info;
-    struct tree_record record;
-    ck_assert_int_eq(store_get(store, key, &record), 0);
-    ck_assert_int_eq(leases_find(store, lease, &info), 0);
-    ck_assert_uint_eq(info.id, lease);
-    bool is_member = !system_get(store, system_bytes(&member), &record);
-    struct system_key own = system_key_of('L', &lease, NULL);
-    ck_assert_int_eq(system_get(store, system_bytes(&own), &record), 0);
-    ck_assert_int_eq(is_member, record.value.length == 12); /* otherwise it contains the key */
-}
-
-static void count_record(const struct tree_record *record, struct counts *counts)
-{
-    struct bytes key = {record->key.bytes + 1, record->key.length - 1};
-    switch (record->key.bytes[0]) {
-    case 'L':
-        counts->leases++;
-        counts->members_of_leases += wire_load_u32(record->value.bytes + 8);
-        break;
-    case 'A':
-        counts->keys++;
-        check_key(key, wire_load_u64(record->value.bytes));
-        break;
-    case 'Q':
-        counts->waiting++;
-        break;
-    case 'W':
-        counts->memberships++;
-        break;
-    case 'V':
-        counts->rewritten++;
-        break;
-    }
+    *(uint64_t *)count += record->key.bytes[0] == ORIGIN_SYSTEM_KEY;
+    return 0;
 }
 
 static void check_records(void)
 {
-    struct counts counts = {0};
-    struct system_key at = {.length = 0};
-    struct tree_record record;
-    uint64_t leases;
-    while (!system_find(store, system_bytes(&at), &record)) {
-        at.length = 0;
-        system_append(&at, record.key.bytes, record.key.length);
-        system_append(&at, "", 1);
-        /* The record is read again, because the checks read others. */
-        struct system_key key = at;
-        key.length--;
-        ck_assert_int_eq(system_get(store, system_bytes(&key), &record), 0);
-        record.key = system_bytes(&key);
-        count_record(&record, &counts);
-    }
-    ck_assert_int_eq(leases_count(store, &leases), 0);
-    ck_assert_uint_eq(leases, counts.leases);
-    ck_assert_uint_eq(counts.members_of_leases, counts.keys);
-    ck_assert_uint_eq(counts.waiting, counts.memberships);
-    ck_assert_uint_eq(counts.rewritten, check_lineages());
+    uint64_t origins = 0;
+    struct view *view = store_borrow_view(store);
+    ck_assert_int_eq(cursor_walk(view, TREE_SYSTEM, count_origin, &origins), 0);
+    view_close(view);
+    ck_assert_uint_eq(origins, check_lineages());
+    check_state(store);
 }
 
 static void restart(void)

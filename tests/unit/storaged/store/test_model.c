@@ -294,6 +294,7 @@ static struct store *model_turn(struct store *store)
     if (random_next() % 60 == 0) {
         compare_gets(store);
         compare_walk(store);
+        check_state(store);
     }
     if (random_next() % mix.restart_one_in == 0)
         store = reopen(store);

@@ -329,7 +329,7 @@ START_TEST(test_store_opens_a_file_without_history)
              TREE_FILE);
     enter_folder();
     ck_assert_int_eq(system(command), 0);
-    check_clean();
+    check_pages();
     struct store *store = open_store();
     ck_assert_uint_eq(store_applied_index(store), 42);
     ck_assert_int_eq(store_get(store, (struct bytes){(const uint8_t *)"key20", 5}, &record), 0);
@@ -340,7 +340,7 @@ START_TEST(test_store_opens_a_file_without_history)
         (void)put(store, "key20", 5, value, 6000 + round);
         (void)put(store, "new", 3, value, round);
         checkpoint(store);
-        check_clean();
+        check_pages();
     }
     store_close(store);
     leave_folder();

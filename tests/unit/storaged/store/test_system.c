@@ -79,7 +79,7 @@ static struct store *reopen(struct store *store)
 {
     checkpoint(store);
     store_close(store);
-    check_clean();
+    check_pages();
     return open_store();
 }
 
@@ -155,7 +155,7 @@ START_TEST(test_system_damaged_page_is_found)
     store_close(store);
 
     damage_page(child); /* restores it */
-    check_clean();
+    check_pages();
     damage_page(root);
     store = open_store();
     ck_assert_uint_eq(store_applied_index(store), 1);
@@ -177,7 +177,7 @@ START_TEST(test_system_pages_stay_in_use_if_the_free_map_is_lost)
         for (unsigned i = 0; i < 1000; i++)
             (void)put(store, &i, sizeof(i), "value", 5);
         checkpoint(store);
-        check_clean();
+        check_pages();
     }
     store = reopen(store);
     check_records(store, 1);
@@ -246,11 +246,11 @@ START_TEST(test_system_records_are_in_snapshots)
         harness_open(&harness);
         harness_install(&harness, capture);
         harness_check_is(&harness, capture);
-        check_clean();
+        check_pages();
         check_records(harness.storaged.store, 1);
         put_records(harness.storaged.store, 2);
         harness_close(&harness);
-        check_clean();
+        check_pages();
         struct store *store = open_store();
         check_records(store, 2);
         store_close(store);

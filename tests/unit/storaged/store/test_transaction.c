@@ -428,6 +428,7 @@ START_TEST(test_transaction_random_runs_match_the_model)
             check_operation(holds ? &thens[i] : &elses[i], index);
         ck_assert_uint_eq(results.left, 0);
         if (round % 200 == 0) {
+            check_state(store);
             checkpoint(store);
             store_close(store);
             store = open_store();

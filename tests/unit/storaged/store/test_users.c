@@ -24,6 +24,7 @@ static unsigned status_as(uint64_t number, struct buffer *command)
     ck_assert_int_eq(store_apply(store, &entry, &result), 0);
     buffer_free(&bytes);
     buffer_free(command);
+    check_state(store);
     return result.status;
 }
 
