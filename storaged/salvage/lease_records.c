@@ -39,7 +39,10 @@ static int mend_link(struct lease_records *leases, struct bytes name, struct byt
     wire_store_u64(value, id);
     int code =
         put_if_absent(store, system_key_of('A', NULL, &key), (struct bytes){value, sizeof(value)});
-    if (code || leases_own_key(store, id).length)
+    struct bytes own_key;
+    if (!code)
+        code = leases_own_key(store, id, &own_key);
+    if (code || own_key.length)
         return code;
     return put_if_absent(store, system_key_of('K', &id, &key), (struct bytes){0});
 }

@@ -192,7 +192,10 @@ static int change_store(struct salvage *salvage, const struct config *config,
     store_configure_history(store, config);
     if (!salvage->keeps_history)
         store_limit_history(store, 0, 0);
+    struct pager_task task = pager_begin_task(store_pager(store));
     code = step(salvage, store);
+    if (!code && pager_end_task(task, 0))
+        code = error_set(salvage->error, -EBADMSG, "%s", store_damage(store));
     if (!code)
         code = replay_commit(store, salvage->error);
     store_close(store);

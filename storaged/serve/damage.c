@@ -53,10 +53,6 @@ int damage_open_store(struct damage *damage, struct store **ret_store, struct er
     bool is_repairable = damage_can_be_repaired() && is_regular_file(DATADIR_TREE_PATH);
     bool is_unusable = was_left_unusable(error) && is_repairable;
     int code = is_unusable ? -EBADMSG : store_open(ret_store, DATADIR_TREE_PATH, error);
-    if (!code && is_repairable && store_damage(*ret_store)[0]) { /* it lacks a part of its state */
-        code = error_set(error, -EBADMSG, "%s", store_damage(*ret_store));
-        store_close(*ret_store);
-    }
     if (code != -EBADMSG)
         return code;
     if (!is_repairable) {

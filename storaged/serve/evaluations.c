@@ -67,6 +67,7 @@ static void respond(struct evaluations *evaluations, const struct bus_route *rou
     struct store *store = evaluations->store;
     struct buffer *reply = &evaluations->reply;
     struct decoded decoded;
+    struct pager_task task = pager_begin_task(store_pager(store));
     int code = 0;
     if (!in_time || decode(body, &decoded))
         eval_result_begin(reply, &(struct eval_result){.status = PROTO_STATUS_TIMEOUT});
@@ -75,6 +76,7 @@ static void respond(struct evaluations *evaluations, const struct bus_route *rou
                           &(struct eval_result){.oldest = find_oldest(store, decoded.eval.items)});
     else
         code = eval_read(store, &decoded.eval, decoded.steps_max, reply);
+    code = pager_end_task(task, code);
     if (code == -E2BIG) {
         eval_result_begin(reply, &(struct eval_result){.status = PROTO_STATUS_AGAIN});
     } else if (code) {

@@ -169,22 +169,28 @@ void expiry_reset(struct expiry *expiry)
     expiry->leadership = 0;
 }
 
-/* Begins the countdowns of all leases, in many turns of the event loop. */
+/* Begins the countdowns of all leases, in many turns of the event loop. A page that cannot be read is
+ * not their end. */
 static void load_leases(void *context)
 {
     struct expiry *expiry = context;
     struct lease_info lease;
-    for (unsigned i = 0; i < LOAD_LEASES_MAX; i++) {
-        if (leases_find(expiry->store, expiry->loaded_id + 1, &lease))
-            return;
-        lease_times_load(expiry->times, &lease);
-        schedule(expiry);
-        expiry->loaded_id = lease.id;
-        if (lease.id == UINT64_MAX)
-            return;
+    int code = 0;
+    for (unsigned i = 0; !code && i < LOAD_LEASES_MAX; i++) {
+        code = expiry->loaded_id < UINT64_MAX
+                   ? leases_find(expiry->store, expiry->loaded_id + 1, &lease)
+                   : STORE_NOT_FOUND;
+        if (!code)
+            code = lease_times_load(expiry->times, &lease);
+        if (!code) {
+            schedule(expiry);
+            expiry->loaded_id = lease.id;
+        }
     }
-    loop_timer_set(expiry->loop, &expiry->load_timer, loop_now_ms(expiry->loop), load_leases,
-                   expiry);
+    if (code != STORE_NOT_FOUND)
+        loop_timer_set(expiry->loop, &expiry->load_timer,
+                       loop_now_ms(expiry->loop) + (code ? LEASE_TIMES_RETRY_MS : 0), load_leases,
+                       expiry);
 }
 
 /* The store must have applied what was committed when the request was sent, or it may have deadlines
@@ -261,25 +267,20 @@ int expiry_on_due(struct expiry *expiry, struct bus_request *request)
     return 0;
 }
 
-static uint64_t failed_reads(const struct expiry *expiry)
-{
-    return pager_failed_reads(store_pager(expiry->store));
-}
-
 static void add_key(void *context, struct bytes key)
 {
     lease_ok_add(context, &(struct lease_key){key.bytes, key.length});
 }
 
 /* Carries out the action, and fills in the times of an existing lease and its fence number. Returns
- * false if it has expired or cannot be read. */
-static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
-                      enum lease_action action, struct lease_reply *reply)
+ * 0, STORE_NOT_FOUND if it has expired, or -EBADMSG. */
+static int use_lease(struct expiry *expiry, const struct lease_info *lease,
+                     enum lease_action action, struct lease_reply *reply)
 {
     bool is_expired =
         lease->ttl_ms == LEASE_ENDING_TTL_MS || lease_times_is_expired(expiry->times, lease->id);
     if (locks_fence(expiry->store, lease->id, &reply->fence) < 0)
-        return false;
+        return -EBADMSG;
     bool ends = action == LEASE_END || (action == LEASE_LEAVE && !reply->fence);
     if (!is_expired && ends)
         lease_times_begin(expiry->times, lease->id, 0);
@@ -287,7 +288,7 @@ static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
         reply->status = PROTO_STATUS_GAP;
     reply->ttl_ms = lease->ttl_ms;
     reply->remaining_ms = lease_times_remaining_ms(expiry->times, lease);
-    return !is_expired;
+    return is_expired ? STORE_NOT_FOUND : 0;
 }
 
 static struct lease_reply use_as(struct expiry *expiry, uint64_t token, uint64_t id,
@@ -302,12 +303,12 @@ static struct lease_reply use_as(struct expiry *expiry, uint64_t token, uint64_t
     struct lease_info lease;
     if (reply.status != PROTO_STATUS_OK)
         return reply; /* the client may not use the lease */
-    uint64_t before = failed_reads(expiry);
-    if (leases_find(expiry->store, id, &lease) || lease.id != id ||
-        !use_lease(expiry, &lease, action, &reply))
-        return (struct lease_reply){.status = failed_reads(expiry) == before
-                                                  ? PROTO_STATUS_NOT_FOUND
-                                                  : PROTO_STATUS_UNAVAILABLE};
+    int code = leases_find(expiry->store, id, &lease);
+    if (!code)
+        code = lease.id == id ? use_lease(expiry, &lease, action, &reply) : STORE_NOT_FOUND;
+    if (code)
+        return (struct lease_reply){.status = code < 0 ? PROTO_STATUS_UNAVAILABLE
+                                                       : PROTO_STATUS_NOT_FOUND};
     reply.keys_count = lease.keys_count;
     return reply;
 }
@@ -349,10 +350,10 @@ static void answer_use(void *context, struct bus_request *request, bool in_time)
         return; /* it was checked when it arrived */
     if (in_time)
         set_leadership(expiry, use.leadership);
-    uint64_t before = failed_reads(expiry);
+    struct pager_task task = pager_begin_task(store_pager(expiry->store));
     if (in_time)
         (use.request.lock_bytes ? fill_lock : fill_lease)(expiry, &use.request);
-    if (!in_time || failed_reads(expiry) != before)
+    if (!in_time || pager_end_task(task, 0))
         lease_ok_begin(&expiry->reply, &(struct lease_reply){.status = PROTO_STATUS_UNAVAILABLE});
     bus_reply(&request->route, PROTO_LEASE_USED, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);

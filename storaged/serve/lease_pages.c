@@ -92,7 +92,8 @@ void lease_pages_fill(struct store *store, const struct lease_times *times,
 {
     struct page page = {store, times, list, into, 0};
     lease_listed_begin(into, NULL);
-    int code = list->is_of_locks ? add_locks(&page) : add_leases(&page);
+    struct pager_task task = pager_begin_task(store_pager(store));
+    int code = pager_end_task(task, list->is_of_locks ? add_locks(&page) : add_leases(&page));
     lease_listed_finish(into, &(struct lease_listed_head){.status = code < 0 ? PROTO_STATUS_DAMAGED
                                                                              : PROTO_STATUS_OK,
                                                           .more = !code});

@@ -5,6 +5,7 @@
 #include "proto/commands/envelope.h"
 #include "storaged/serve/countdowns.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -129,14 +130,19 @@ static uint64_t stored_ms(const struct lease_times *times, const struct lease_in
     return MAX(until(clock.time_ms, lease->deadline_ms), times->step_ms);
 }
 
-void lease_times_load(struct lease_times *times, const struct lease_info *lease)
+int lease_times_load(struct lease_times *times, const struct lease_info *lease)
 {
     if (countdowns_find(times->countdowns, lease->id))
-        return;
+        return 0;
+    struct pager_task task = pager_begin_task(store_pager(times->store));
+    uint64_t remaining_ms = stored_ms(times, lease);
+    if (pager_end_task(task, 0))
+        return -EBADMSG;
     if (lease->deadline_ms)
-        set(times, lease->id, SAVED, now_ms(times) + 1 + stored_ms(times, lease), 0);
+        set(times, lease->id, SAVED, now_ms(times) + 1 + remaining_ms, 0);
     else
-        lease_times_begin(times, lease->id, lease->ttl_ms);
+        lease_times_begin(times, lease->id, remaining_ms);
+    return 0;
 }
 
 void lease_times_remove(struct lease_times *times, uint64_t id)
@@ -194,9 +200,13 @@ static void repair(struct lease_times *times, unsigned leases_max)
 {
     struct lease_info lease;
     for (unsigned i = 0; i < leases_max && times->missing_id; i++) {
-        bool is_found = !leases_find(times->store, times->missing_id, &lease);
-        times->missing_id = is_found ? lease.id + 1 : 0;
-        if (is_found && !lease.deadline_ms && is_in(times, lease.id, SAVED))
+        int code = leases_find(times->store, times->missing_id, &lease);
+        if (code < 0) {
+            times->repair_ms = now_ms(times) + LEASE_TIMES_RETRY_MS;
+            return;
+        }
+        times->missing_id = code ? 0 : lease.id + 1;
+        if (!code && !lease.deadline_ms && is_in(times, lease.id, SAVED))
             save(times, lease.id, countdowns_find(times->countdowns, lease.id)->due_ms);
     }
 }
@@ -276,9 +286,12 @@ void lease_times_on_poll(struct lease_times *times, bool may_save)
 static uint32_t add_due(struct lease_times *times, struct countdown due, uint64_t time_ms,
                         uint32_t key_budget, struct buffer *into)
 {
-    struct lease_info lease = {.ttl_ms = LIMIT_TTL_MS_MAX}; /* if its page is damaged */
+    struct lease_info lease = {0};
     struct buffer command = {0};
-    (void)leases_find(times->store, due.id, &lease);
+    if (leases_find(times->store, due.id, &lease) < 0) { /* nor can it be renewed (invariant 23) */
+        set(times, due.id, due.state, time_ms + LEASE_TIMES_RETRY_MS, due.used_ms);
+        return 0;
+    }
     if (due.state == UNSAVED) {
         set(times, due.id, SAVED, deadline_of(&due, &lease), 0);
         save(times, due.id, deadline_of(&due, &lease));

@@ -24,6 +24,7 @@
  * saved lease at least this time, so that its client can find the leader. The election itself, however
  * long, does not count. */
 #define LEASE_TIMES_STEP_MS 5000u
+#define LEASE_TIMES_RETRY_MS 1000u /* after the page of a lease could not be read */
 
 struct lease_times;
 
@@ -35,8 +36,9 @@ void lease_times_reset(struct lease_times *times);
 
 /* ---- one lease ---- */
 
-/* Continues with the time that the store has for the lease, unless it is being counted already. */
-void lease_times_load(struct lease_times *times, const struct lease_info *lease);
+/* Continues with the time that the store has for the lease, unless it is being counted already. Returns 0
+ * or -EBADMSG. */
+int lease_times_load(struct lease_times *times, const struct lease_info *lease);
 /* The lease expires after `ttl_ms` from now. */
 void lease_times_begin(struct lease_times *times, uint64_t id, uint64_t ttl_ms);
 /* The same with its full time. False: the renewal must not be acknowledged before CLEAR_DEADLINE. */

@@ -286,9 +286,10 @@ static bool step(void *context)
     struct store *store = watch->old->store;
     if (end_all_if_replaced(watch->old))
         return false;
+    struct pager_task task = pager_begin_task(store_pager(store));
     struct view *view = store_borrow_view(store);
     uint64_t oldest = first_available(watch, view);
-    int code = watch->watch.from < oldest ? -ERANGE : work(watch, view);
+    int code = pager_end_task(task, watch->watch.from < oldest ? -ERANGE : work(watch, view));
     view_close(view);
     if (code == -EAGAIN && !steps_is_due(&watch->work, !watch->has_changes))
         return true;

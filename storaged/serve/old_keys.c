@@ -16,7 +16,8 @@ static bool is_available(struct old_keys *keys, uint64_t revision)
         (keys->lineages && revision < lineage_oldest(keys->store)))
         return false;
     keys->cost += CHECK_COST;
-    if (range_oldest_instead(keys->view, revision))
+    struct pager_task task = pager_begin_task(store_pager(keys->store));
+    if (pager_end_task(task, range_oldest_instead(keys->view, revision) != 0))
         return false;
     keys->available = revision;
     return true;

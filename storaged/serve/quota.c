@@ -106,7 +106,13 @@ static bool fits_headroom(const struct quota *quota, uint64_t used, struct growt
 static uint8_t verdict_of(const struct quota *quota, struct bytes command)
 {
     uint64_t used = live_size_bytes(quota->store);
-    if (!may_be_reached(quota) || fits_headroom(quota, used, growth_of(quota->store, command)))
+    if (!may_be_reached(quota))
+        return PROTO_STATUS_OK;
+    struct pager_task task = pager_begin_task(store_pager(quota->store));
+    struct growth growth = growth_of(quota->store, command);
+    if (pager_end_task(task, 0))
+        return PROTO_STATUS_BUSY;
+    if (fits_headroom(quota, used, growth))
         return PROTO_STATUS_OK;
     return used >= quota->bytes ? PROTO_STATUS_OVER_QUOTA : PROTO_STATUS_BUSY;
 }

@@ -13,7 +13,7 @@ static bool is_wanted(const struct recheck *recheck)
 {
     return recheck->install && !install_is_ending(recheck->install) &&
            recheck->damage->found.text[0] &&
-           (recheck->damage->is_unusable || pager_failed_reads(store_pager(recheck->store)));
+           (recheck->damage->is_unusable || pager_has_bad_page(store_pager(recheck->store)));
 }
 
 static int run(void *context)

@@ -262,14 +262,12 @@ static bool step(void *context)
     struct buffer *reply = &session->scans->reply;
     scan_chunk_begin(reply, NULL);
     size_t empty_bytes = reply->length;
-    const struct pager *pager = store_pager(session->scans->store);
-    uint64_t failed_reads = pager_failed_reads(pager);
+    struct pager_task task = pager_begin_task(store_pager(session->scans->store));
     session->scan.is_due = steps_is_due(&session->work, !session->next_chunk);
     int code = session->policy >= SCAN_VIEW_RETAINED && session->view ? 0 : open_view(session);
     if (!code)
         code = fill_chunk(session, reply);
-    if (session->scan.lacks_range || pager_failed_reads(pager) != failed_reads)
-        code = -EBADMSG;
+    code = pager_end_task(task, session->scan.lacks_range ? -EBADMSG : code);
     if (code == -EAGAIN &&
         (reply->length > empty_bytes || steps_is_due(&session->work, !session->next_chunk)))
         code = 0;

@@ -43,6 +43,7 @@ static void add_placeholder(struct buffer *reply)
 static int fill_reply(struct token_calls *calls)
 {
     struct tree_record record;
+    struct pager_task task = pager_begin_task(store_pager(calls->store));
     uint64_t next = 0;
     int code;
     tokens_ok_begin(&calls->reply, &(struct tokens_head){version_of(calls)});
@@ -54,7 +55,7 @@ static int fill_reply(struct token_calls *calls)
     }
     if (users_are_enabled(calls->store))
         add_placeholder(&calls->reply);
-    return code == STORE_NOT_FOUND ? 0 : code;
+    return pager_end_task(task, code == STORE_NOT_FOUND ? 0 : code);
 }
 
 static void call_end(struct token_call *call)

@@ -286,14 +286,13 @@ int store_apply(struct store *store, const struct apply_entry *entry,
     buffer_clear(&store->txn_result, TXN_RESULT_KEEP_BYTES_MAX);
     pager_trim_verified(store->pager, 0);
     uint64_t changes = store->memtable.changes;
-    int code = apply_entry(store, entry, index, &result);
-    store->is_half_applied = store->is_half_applied || code == -EBADMSG;
+    struct pager_task task = pager_begin_task(store->pager);
+    int code = store->has_failed ? -EBADMSG : apply_entry(store, entry, index, &result);
+    if (!code)
+        code = store_settle_entry(store, store->memtable.changes - changes);
+    code = store_end_change(store, task, code);
     if (code)
         return code;
-    if (store_settle_entry(store, store->memtable.changes - changes)) {
-        store->is_half_applied = true;
-        return -EBADMSG;
-    }
     store->applied_index = index;
     store->applied_term = entry->term;
     if (index % STORE_MARK_ENTRIES == 0) {

@@ -299,7 +299,6 @@ static int settle_memtable(struct store *store, unsigned leaves_max)
     int code = 0;
     for (unsigned i = 0; i < leaves_max && !code; i += MEMTABLE_MOVED_RECORDS)
         code = memtable_settle(&store->memtable);
-    store->is_half_applied = store->is_half_applied || code < 0;
     return code;
 }
 
@@ -328,9 +327,12 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
     if (!store->shrink_commits || store_wants_checkpoint(store) || store_damage(store)[0])
         return false;
     uint64_t before = pager_dirty_bytes(store->pager);
+    struct pager_task task = pager_begin_task(store->pager);
     int code = settle_memtable(store, leaves_max);
     if (code == 1)
         code = trim_history(store, leaves_max);
+    code = store_end_change(store, task, code);
+    /* These two visit all keys. They read before they change, so a damaged page only stops them. */
     if (code == 1)
         code = migrate_origins(store, leaves_max);
     if (code == 1) {
@@ -384,8 +386,9 @@ void store_use_memtable(struct store *store)
 
 void store_shrink(struct store *store)
 {
-    if (recorder_flush(&store->recorder) || recorder_stop(&store->recorder))
-        store->is_half_applied = true;
+    struct pager_task task = pager_begin_task(store->pager);
+    int code = recorder_flush(&store->recorder);
+    (void)store_end_change(store, task, code ? code : recorder_stop(&store->recorder));
     pager_set_tight(store->pager, true);
     store->shrink_commits = SHRINK_COMMITS;
 }
@@ -411,11 +414,10 @@ bool store_checkpoint_begin(struct store *store)
 {
     if (pager_is_frozen(store->pager) || !store_has_changes(store))
         return false;
-    if (recorder_flush(&store->recorder) || memtable_flush(&store->memtable))
-        store->is_half_applied = true;
-    /* A half-applied entry must never reach the disk (invariant 5). */
-    if (store->is_half_applied)
-        return false;
+    struct pager_task task = pager_begin_task(store->pager);
+    int code = recorder_flush(&store->recorder);
+    if (store_end_change(store, task, code ? code : memtable_flush(&store->memtable)))
+        return false; /* a half-applied entry must never reach the disk (invariant 5) */
     /* If this fails, so does the write. */
     (void)pager_reserve(store->pager, pages_of_commit(store), true);
     store_read_disk_space(store);

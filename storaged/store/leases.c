@@ -636,14 +636,15 @@ int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease)
     return 0;
 }
 
-struct bytes leases_own_key(struct store *store, uint64_t id)
+int leases_own_key(struct store *store, uint64_t id, struct bytes *ret_key)
 {
     struct system_key key = system_key_of('L', &id, NULL);
     struct tree_record record;
-    if (system_get(store, system_bytes(&key), &record))
-        return (struct bytes){0};
-    return (struct bytes){record.value.bytes + LEASE_HEAD_BYTES,
-                          record.value.length - LEASE_HEAD_BYTES};
+    int code = system_get(store, system_bytes(&key), &record);
+    *ret_key = code ? (struct bytes){0}
+                    : (struct bytes){record.value.bytes + LEASE_HEAD_BYTES,
+                                     record.value.length - LEASE_HEAD_BYTES};
+    return code < 0 ? code : 0;
 }
 
 int leases_walk_keys(struct store *store, uint64_t id, uint32_t count_max, leases_key_fn *fn,

@@ -95,7 +95,7 @@ int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms);
 /* The lease with the smallest id that is at least `id`. STORE_NOT_FOUND: there is none. */
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease);
 /* The key that has this lease for itself, valid until the store changes. Empty: there is none. */
-struct bytes leases_own_key(struct store *store, uint64_t id);
+int leases_own_key(struct store *store, uint64_t id, struct bytes *ret_key);
 /* Calls `fn` for the keys of the lease, at most `count_max` times. */
 typedef void leases_key_fn(void *context, struct bytes key);
 int leases_walk_keys(struct store *store, uint64_t id, uint32_t count_max, leases_key_fn *fn,

@@ -216,12 +216,12 @@ static int migrate_record(struct store *store, const struct tree_record *separat
     memcpy(copy, separate->key.bytes + 1, key.length);
     if (memtable_search(&store->memtable, key, &path) || !path.found)
         return -EBADMSG;
+    struct pager_task task = pager_begin_task(store->pager);
     state_hash_add(store->state_hash, separate); /* the origin counts the same */
     int code = memtable_set_origin(&store->memtable, &path, key, origin_in(separate));
     if (!code)
         code = remove_separate(store, key);
-    store->is_half_applied = store->is_half_applied || code;
-    return code;
+    return store_end_change(store, task, code ? -EBADMSG : 0);
 }
 
 /* The remaining separate origins are all that is needed to continue after a crash. */

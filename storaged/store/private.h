@@ -72,7 +72,7 @@ struct store {
     bool has_small_disk;      /* store_report_small_disk */
     bool needs_space;         /* an entry waits until a checkpoint has freed pages */
     uint64_t disk_free_bytes; /* when it was determined last, which is not done for each entry */
-    bool is_half_applied;     /* the last entry failed, so the state in memory is invalid */
+    bool has_failed;          /* store_end_change */
     struct compact compact;
     bool moved;              /* compaction has advanced since the last checkpoint began */
     uint64_t moved_bytes;    /* of the pages that it has copied since then */
@@ -83,6 +83,10 @@ struct store {
 /* After the configuration has changed: begins to write what the release before cannot read, if no
  * member can return to it (proto/README.md). */
 void store_choose_format(struct store *store);
+
+/* Every change of the state is a task (tree/pager.h), which ends here. There is no rollback, so after
+ * -EBADMSG the store has failed: it applies no entry and begins no checkpoint any more. */
+int store_end_change(struct store *store, struct pager_task task, int code);
 
 /* Call the handler of the command, or its scout. */
 apply_fn apply_dispatch;

@@ -7,9 +7,9 @@
 
 #define KEYED_SINCE 8u /* the MESSAGES_VERSION (proto/hello.h) of the first release with the key */
 
-/* Records on a damaged page are left out. Their secrets are still part of the sum. */
 static void derive_key(struct store *store)
 {
+    struct pager_task task = pager_begin_task(store->pager);
     gnutls_hash_hd_t secrets = sha256_begin();
     struct tree_record record;
     struct token token;
@@ -23,12 +23,12 @@ static void derive_key(struct store *store)
         sha256_add(secrets, root.hash, root.hash_bytes);
     _Static_assert(sizeof(store->hash_key) == SHA256_BYTES, "the key is a whole digest");
     gnutls_hash_deinit(secrets, store->hash_key);
-    store->has_hash_key = true;
+    store->has_hash_key = !pager_end_task(task, 0);
 }
 
 void shown_hash_get(struct store *store, uint8_t ret_hash[STATE_HASH_BYTES])
 {
-    uint8_t hmac[SHA256_BYTES];
+    uint8_t hmac[SHA256_BYTES] = {0};
     /* A restored store has no configuration until its new cluster has committed the first one. */
     bool admits_older =
         store->configuration_bytes &&
@@ -39,7 +39,8 @@ void shown_hash_get(struct store *store, uint8_t ret_hash[STATE_HASH_BYTES])
     }
     if (!store->has_hash_key)
         derive_key(store);
-    if (gnutls_hmac_fast(GNUTLS_MAC_SHA256, store->hash_key, sizeof(store->hash_key),
+    if (store->has_hash_key &&
+        gnutls_hmac_fast(GNUTLS_MAC_SHA256, store->hash_key, sizeof(store->hash_key),
                          store->state_hash, STATE_HASH_BYTES, hmac))
         memory_fail(0);
     memcpy(ret_hash, hmac, STATE_HASH_BYTES);

@@ -12,4 +12,5 @@
 
 #include "storaged/store/store.h"
 
+/* Zero while the secrets cannot be read. */
 void shown_hash_get(struct store *store, uint8_t ret_hash[STATE_HASH_BYTES]);

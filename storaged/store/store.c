@@ -51,25 +51,31 @@ void store_read_disk_space(struct store *store)
         (space_bytes + unused_bytes) / LIMIT_UNCOMPACTED_DISK_SHARE;
 }
 
+static int explain(const struct store *store, int code, struct error *error)
+{
+    return code ? error_set(error, code, "%s", store_damage(store)) : 0;
+}
+
 static void on_history_deleted(void *store)
 {
     store_note_progress(store);
 }
 
 /* The latest changes are in memory only if they are applied from now on; earlier ones are read from
- * the history tree. If one of its pages is damaged, store_damage says so, and no more changes are
- * recorded. */
-static void store_open_history(struct store *store)
+ * the history tree. */
+static int store_open_history(struct store *store, struct error *error)
 {
+    struct pager_task task = pager_begin_task(store->pager);
     store->recorder.compacted = &store->compacted;
     store->recorder.on_deleted = on_history_deleted;
     store->recorder.context = store;
-    (void)recorder_open(&store->recorder, &store->trees[TREE_HISTORY], store->applied_index);
+    int code = recorder_open(&store->recorder, &store->trees[TREE_HISTORY], store->applied_index);
     store->clock_ms = store->recorder.opened_ms;
     history_reset(store->history, store->applied_index);
     /* Both depend on the size of the history. */
     store_read_disk_space(store);
     store_limit_memtable(store);
+    return explain(store, store_end_change(store, task, code), error);
 }
 
 void store_assume_version(struct store *store, uint16_t version_min)
@@ -92,6 +98,19 @@ bool store_needs_later_release(const struct store *store)
     return apply_version_min(store->configuration, store->configuration_bytes) > MESSAGES_VERSION;
 }
 
+static int store_derive_facts(struct store *store, struct error *error)
+{
+    struct pager_task task = pager_begin_task(store->pager);
+    store->has_leased_keys = system_has(store, 'A'); /* leases.h */
+    store->has_lease_clock = system_has(store, 'E');
+    store->lease_id_max = system_last_id(store, 'L');
+    lineage_open(store);
+    store->is_auth_enabled = users_are_enabled(store);
+    store->has_tokens = system_has(store, 'P'); /* tokens.h */
+    store->has_owned_leases = system_has(store, 'O');
+    return explain(store, pager_end_task(task, 0), error);
+}
+
 static int store_load(struct store *store, const char *path, struct error *error)
 {
     struct meta meta;
@@ -110,20 +129,13 @@ static int store_load(struct store *store, const char *path, struct error *error
     store_choose_format(store);
     if (pager_free_map_is_lost(store->pager))
         store_rebuild_free_map(store);
-    code = memtable_open(&store->memtable, &store->trees[TREE_KEYS], &store->trees[TREE_SYSTEM],
-                         error);
-    if (code) {
+    code = store_derive_facts(store, error);
+    if (!code)
+        code = memtable_open(&store->memtable, &store->trees[TREE_KEYS], &store->trees[TREE_SYSTEM],
+                             error);
+    if (code)
         pager_close(store->pager);
-        return code;
-    }
-    store->has_leased_keys = system_has(store, 'A'); /* leases.h */
-    store->has_lease_clock = system_has(store, 'E');
-    store->lease_id_max = system_last_id(store, 'L');
-    lineage_open(store);
-    store->is_auth_enabled = users_are_enabled(store);
-    store->has_tokens = system_has(store, 'P'); /* tokens.h */
-    store->has_owned_leases = system_has(store, 'O');
-    return 0;
+    return code;
 }
 
 /* If the process before was killed when it had just created or replaced the file, the name may not
@@ -149,9 +161,12 @@ int store_open(struct store **ret_store, const char *path, struct error *error)
     }
     store->history = history_new(store->applied_index);
     store_limit_history(store, LIMIT_HISTORY_BYTES_DEFAULT, 0);
-    store_open_history(store);
-    *ret_store = store;
-    return 0;
+    code = store_open_history(store, error);
+    if (code)
+        store_close(store);
+    else
+        *ret_store = store;
+    return code;
 }
 
 int store_reopen(struct store *store, const char *path, struct pager **ret_old, struct error *error)
@@ -178,8 +193,7 @@ int store_reopen(struct store *store, const char *path, struct pager **ret_old, 
     *store = fresh;
     store->memtable.keys = &store->trees[TREE_KEYS];
     store->memtable.log = &store->trees[TREE_SYSTEM];
-    store_open_history(store);
-    return 0;
+    return store_open_history(store, error);
 }
 
 void store_close(struct store *store)
@@ -203,6 +217,13 @@ void store_begin_cluster(struct store *store, uint64_t index, uint64_t term)
 }
 
 /* ---- for the other modules ---- */
+
+int store_end_change(struct store *store, struct pager_task task, int code)
+{
+    code = store->has_failed ? -EBADMSG : pager_end_task(task, code);
+    store->has_failed = code == -EBADMSG;
+    return code;
+}
 
 void store_on_progress(struct store *store, store_progress_fn *fn, void *context)
 {
@@ -308,12 +329,13 @@ int store_peek(struct store *store, struct bytes key, struct tree_record *ret_re
     return path.found ? memtable_peek(&store->memtable, &path, ret_record) : STORE_NOT_FOUND;
 }
 
-/* If the history cannot be written, because a page is damaged, no checkpoint begins any more. A
- * scout must not write it, because a missing page would look damaged; its view lacks the last changes. */
+/* A scout must not write the history, because a missing page would look damaged; its view lacks the
+ * last changes. */
 static struct view_state store_view_state(struct store *store)
 {
-    if (!scout_is_running(store->pager) && recorder_flush(&store->recorder))
-        store->is_half_applied = true;
+    struct pager_task task = pager_begin_task(store->pager);
+    if (!scout_is_running(store->pager))
+        (void)store_end_change(store, task, recorder_flush(&store->recorder));
     struct view_state state = {
         .keys = store->keys,
         .applied_index = store->applied_index,
@@ -376,8 +398,9 @@ struct time_bound store_time_bound(const struct store *store)
 
 int store_forget_clock(struct store *store)
 {
+    struct pager_task task = pager_begin_task(store->pager);
     store->clock_ms = 0;
-    return recorder_set_back(&store->recorder, store->applied_index);
+    return store_end_change(store, task, recorder_set_back(&store->recorder, store->applied_index));
 }
 
 uint64_t store_clock_ms(const struct store *store)

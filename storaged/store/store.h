@@ -49,13 +49,14 @@ uint64_t store_full_bytes(uint64_t pages_used);
 
 struct store;
 
-/* Opens the file, or creates it. Errors as in pager_open. */
+/* Opens the file, or creates it. Errors as in pager_open; -EBADMSG also if a page is damaged from which
+ * a part of the state in memory is derived. */
 int store_open(struct store **ret_store, const char *path, struct error *error);
 void store_close(struct store *store);
 /* Another file has replaced conure.db: continues with that file as if it were opened for the first
  * time. All views expire. No checkpoint may be open. *ret_old is the pager of the old file. Records
- * that were read before are valid until it is closed, which any thread may do. If opening fails,
- * the store does not change. Errors as in pager_open. */
+ * that were read before are valid until it is closed, which any thread may do. Errors as in
+ * store_open; the process must then exit. */
 int store_reopen(struct store *store, const char *path, struct pager **ret_old,
                  struct error *error);
 
@@ -79,8 +80,8 @@ int store_forget_clock(struct store *store);
 /* Applies the entry with the index after store_applied_index. *ret_result is filled in for a
  * command and is zero otherwise. -ENOSPC or -EBUSY: the disk is full and the entry changes many
  * pages; nothing has changed, and the entry can be applied after the next checkpoints. After any
- * other error, the process must exit. -EBADMSG: a page is damaged
- * (store_damage), and the entry may be half applied; no checkpoint begins any more. -EMSGSIZE: the
+ * other error, the process must exit. -EBADMSG: a read has failed (store_damage), in
+ * this entry or an earlier change, which may be half applied; no checkpoint begins any more. -EMSGSIZE: the
  * configuration is longer than LIMIT_CONFIGURATION_BYTES_MAX; nothing has changed. */
 int store_apply(struct store *store, const struct apply_entry *entry,
                 struct command_result *ret_result);

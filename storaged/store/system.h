@@ -14,7 +14,8 @@
 int system_get(struct store *store, struct bytes key, struct tree_record *ret_record);
 /* The first record whose key is at least `key`. */
 int system_find(struct store *store, struct bytes key, struct tree_record *ret_record);
-/* Whether there is a record whose key begins with this letter. True if its page is damaged. */
+/* Whether there is a record whose key begins with this letter. True if its page is damaged, which fails
+ * the task (tree/pager.h). */
 bool system_has(struct store *store, char kind);
 /* The id after this letter in the last such record; 0: there is none. The greatest number if its
  * page is damaged. */

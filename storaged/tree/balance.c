@@ -176,9 +176,9 @@ static bool share_with_neighbour(struct tree *tree, struct tree_path *path, unsi
             continue;
         unsigned other_slot = is_right ? slot + 1 : slot - 1;
         struct page_ref ref = branch_child(parent, other_slot);
-        const uint8_t *seen = pager_read(tree->pager, ref, PAGE_LEAF);
+        const uint8_t *seen = pager_try_read(tree->pager, ref, PAGE_LEAF);
         if (!seen || node_used_bytes(seen) > PAGE_CONTENT_BYTES / 4 * 3 || !node_count(seen))
-            continue; /* a damaged neighbour is reported when it is needed */
+            continue;
         uint8_t *other = pager_copy(tree->pager, &ref, PAGE_LEAF);
         if (!other)
             continue;
@@ -228,7 +228,7 @@ void tree_make_space(struct tree *tree, struct tree_path *path, unsigned level, 
 /* ---- merging ---- */
 
 /* Moves the records of the page after `slot` into the page at `slot` if they fit. The parent is
- * writable. Returns 0 if it did, 1 if they do not fit, or -EBADMSG. */
+ * writable. Returns 0 if it did, 1 if they do not fit or the neighbour is damaged, or -EBADMSG. */
 static int merge_with_right(struct tree *tree, uint8_t *parent, unsigned slot, enum page_type type,
                             bool is_early)
 {
@@ -237,10 +237,10 @@ static int merge_with_right(struct tree *tree, uint8_t *parent, unsigned slot, e
     if (is_early &&
         (pager_needs_disk(tree->pager, left_ref) || pager_needs_disk(tree->pager, right_ref)))
         return 1;
-    const uint8_t *left = pager_read(tree->pager, left_ref, type);
-    const uint8_t *right = pager_read(tree->pager, right_ref, type);
+    const uint8_t *left = pager_try_read(tree->pager, left_ref, type);
+    const uint8_t *right = pager_try_read(tree->pager, right_ref, type);
     if (!left || !right)
-        return -EBADMSG;
+        return 1;
     struct bytes separator = node_key(parent, slot + 1);
     size_t more = type == PAGE_BRANCH ? separator.length : 0;
     if (node_used_bytes(left) + node_used_bytes(right) + more > PAGE_CONTENT_BYTES)

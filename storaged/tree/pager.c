@@ -6,6 +6,7 @@
 #include "common/buffer.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,6 +56,7 @@ const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char
     if (pager->scout) /* the work itself reports it, if it needs the page */
         return NULL;
     pager->failed_reads++;
+    pager->has_bad_page = true;
     snprintf(pager->damage, sizeof(pager->damage), "page %llu of %s: %s",
              (unsigned long long)number, pager->path, what);
     return NULL;
@@ -112,6 +114,14 @@ const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_ty
     return page;
 }
 
+const uint8_t *pager_try_read(struct pager *pager, struct page_ref ref, enum page_type type)
+{
+    uint64_t failed_reads = pager->failed_reads;
+    const uint8_t *page = pager_read(pager, ref, type);
+    pager->failed_reads = failed_reads;
+    return page;
+}
+
 bool pager_needs_disk(struct pager *pager, struct page_ref ref)
 {
     bool is_mapped;
@@ -165,9 +175,19 @@ const char *pager_damage(const struct pager *pager)
     return pager->damage;
 }
 
-uint64_t pager_failed_reads(const struct pager *pager)
+struct pager_task pager_begin_task(const struct pager *pager)
 {
-    return pager->failed_reads;
+    return (struct pager_task){pager, pager->failed_reads};
+}
+
+int pager_end_task(struct pager_task task, int code)
+{
+    return task.pager->failed_reads == task.failed_reads ? code : -EBADMSG;
+}
+
+bool pager_has_bad_page(const struct pager *pager)
+{
+    return pager->has_bad_page;
 }
 
 const char *pager_path(const struct pager *pager)

@@ -54,7 +54,9 @@ void pager_guard_maps(void (*on_lost)(const char *line));
  * pager_thaw. NULL: it is damaged; pager_damage says what is wrong. For a scout (scout.h), also if it
  * is not cached. */
 const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_type type);
-/* The same for a plain run with a value of `bytes` bytes. */
+/* The same for a page without which the result is the same, so that damage fails no task (see below). */
+const uint8_t *pager_try_read(struct pager *pager, struct page_ref ref, enum page_type type);
+/* As pager_read, for a plain run with a value of `bytes` bytes. */
 const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                 uint64_t hash);
 /* Pages that were read take memory until they are released. So a loop that may read any number of them
@@ -83,9 +85,18 @@ void pager_prefetch(const struct pager *pager, struct page_ref ref);
 void pager_prefetch_value(const struct pager *pager, struct page_ref ref, size_t bytes);
 /* "page 17 of conure.db: ...", or "" if all pages were correct so far. */
 const char *pager_damage(const struct pager *pager);
-/* Some readers cannot tell a damaged page from a missing record. If this count has changed during some
- * work, its result must not be used. */
-uint64_t pager_failed_reads(const struct pager *pager);
+/* A failed read fails its task, such as a start, an entry or a step of a scan, whatever the readers in it
+ * have returned: some cannot tell a damaged page from a missing record. Nothing that a failed task has
+ * computed may be sent or kept. Tasks may be nested. */
+struct pager_task {
+    const struct pager *pager;
+    uint64_t failed_reads; /* before it */
+};
+struct pager_task pager_begin_task(const struct pager *pager);
+/* Returns -EBADMSG if a read has failed since then, and otherwise `code`. */
+int pager_end_task(struct pager_task task, int code);
+/* Whether any read has failed since the file was opened. */
+bool pager_has_bad_page(const struct pager *pager);
 /* For damage that no single page shows, such as a wrong state hash. */
 void pager_report_damage(struct pager *pager, const char *what);
 /* Whether the current transaction made the page, and may change it. */

@@ -116,7 +116,8 @@ struct pager {
     uint64_t viewed_pages;              /* the most that one view has reached since none was open */
     struct held_list *closed_lists;     /* of closed views, not yet processed */
     char damage[512];
-    uint64_t failed_reads;
+    uint64_t failed_reads; /* except those of pager_try_read */
+    bool has_bad_page;
     struct scout *scout;  /* between scout_begin and scout_end; otherwise NULL */
     struct pager *memory; /* pager_memory */
     struct verified verified;

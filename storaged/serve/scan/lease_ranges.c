@@ -30,12 +30,14 @@ static size_t init_leases(struct range *range, const struct scan_open *open)
     return move_below(range, &prefix);
 }
 
-size_t lease_ranges_init(struct range *range, struct store *store, const struct scan_open *open)
+size_t lease_ranges_init(struct scan *scan, const struct scan_open *open)
 {
+    struct range *range = &scan->range;
+    struct bytes own;
     if (open->flags & SCAN_LEASES)
         return init_leases(range, open);
     struct system_key prefix = system_key_of('K', &open->lease, NULL);
-    struct bytes own = leases_own_key(store, open->lease);
+    scan->lacks_range = leases_own_key(scan->store, open->lease, &own) < 0;
     range_init(range, open);
     if (!own.length || !bound_is_from(own, &range->span.start) ||
         !bound_is_before(own, &range->span.end))

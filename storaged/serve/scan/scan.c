@@ -33,16 +33,14 @@ static void set_kind(struct scan *scan, const struct scan_open *open)
 
 void scan_begin(struct scan *scan, const struct scan_open *open)
 {
-    uint64_t failed_reads = pager_failed_reads(store_pager(scan->store));
     range_free(&scan->range);
     scan->keys = scan->prefix_bytes = 0;
-    scan->has_more = scan->is_open = false;
+    scan->has_more = scan->is_open = scan->lacks_range = false;
     scan->is_of_leases = open->flags & SCAN_LEASES || open->lease;
     if (scan->is_of_leases)
-        scan->prefix_bytes = lease_ranges_init(&scan->range, scan->store, open);
+        scan->prefix_bytes = lease_ranges_init(scan, open);
     else
         range_init(&scan->range, open);
-    scan->lacks_range = pager_failed_reads(store_pager(scan->store)) != failed_reads;
     if (open->is_time) {
         scan->range.span.at = 0;
         scan->search.time_ms = open->flags & SCAN_VERSIONS ? 0 : open->at;

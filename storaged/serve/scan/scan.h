@@ -98,4 +98,4 @@ void scan_keep_time(const struct scan *scan);
 /* ---- lease_ranges.c: leases and their keys are system records (store/leases.h) ---- */
 
 /* As range_init, for SCAN_LEASES or open->lease. Returns `prefix_bytes`. */
-size_t lease_ranges_init(struct range *range, struct store *store, const struct scan_open *open);
+size_t lease_ranges_init(struct scan *scan, const struct scan_open *open);

@@ -58,7 +58,7 @@ MISSES = [
      "tests/unit/storaged/storaged_test_damaged_pages", "test_damaged_page_changes_no_reply", [
          ("storaged/tree/pager.c", "pager->failed_reads++;", ""),
          ("storaged/serve/expiry.c",
-          "if (locks_fence(expiry->store, lease->id, &reply->fence) < 0) return false;",
+          "if (locks_fence(expiry->store, lease->id, &reply->fence) < 0) return -EBADMSG;",
           "(void)locks_fence(expiry->store, lease->id, &reply->fence);"),
      ]),
     ("an HTTP client that has left later holds the lock", "d4dc7f74",

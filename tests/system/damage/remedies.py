@@ -18,7 +18,7 @@ import unittest
 import files
 from salvaged import Salvaged, fingerprint, values_in
 from support.lib.cluster import Cluster
-from support.lib.http_client import bearer, request
+from support.lib.http_client import bearer, exchange, request
 from support.lib.node import Node, output_of
 from support.lib.pki import Pki
 from support.lib.testing import run_tests
@@ -127,6 +127,18 @@ class Alone(unittest.TestCase):
         for number in files.pages_by_kind(intact)["keys"]:
             files.write_to_disk(files.store_of(node), number, files.page_of(intact, number))
         self.assertEqual(node.start().get("k/100"), "new")
+
+    def test_restart_before_the_salvage_undoes_no_write(self):
+        node = self.node
+        for i in range(100):
+            exchange(node.http, "PUT", "/kv/first", "v", {"Idempotency-Key": f"{i:036}"})
+        rebuild_from_backup(node)
+        node.put("first", "only in the log")
+        node.kill()
+        # Tokens would be between the two kinds of records of idempotency keys.
+        self.assertTrue(files.flip_text(files.store_of(node), b"I%036d" % 99))
+        self.check_refusal("page")
+        self.assertEqual(salvage(node).values["first"], "only in the log")
 
     def test_doctor_knows_that_the_log_has_prevented_the_start(self):
         node = self.node

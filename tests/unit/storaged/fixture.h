@@ -169,6 +169,21 @@ UNUSED static uint8_t *read_file(size_t *ret_bytes)
     return bytes;
 }
 
+/* Damages the page, or repairs it. The store, which may be NULL, reads it from the file again. */
+UNUSED static void flip_bit(struct store *store, uint64_t page)
+{
+    static uint64_t now_ms = UINT64_MAX / 2;
+    int fd = open(TREE_FILE, O_RDWR);
+    off_t offset = (off_t)(page * PAGE_BYTES + 100);
+    uint8_t byte;
+    ck_assert_int_eq(pread(fd, &byte, 1, offset), 1);
+    byte ^= 1;
+    ck_assert_int_eq(pwrite(fd, &byte, 1, offset), 1);
+    close(fd);
+    if (store)
+        pager_expire_verified(store_pager(store), now_ms += PAGER_VERIFIED_MS);
+}
+
 UNUSED static void write_file(const uint8_t *bytes, size_t length)
 {
     int fd = open(TREE_FILE, O_WRONLY | O_TRUNC | O_CREAT, 0600);

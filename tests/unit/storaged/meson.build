@@ -16,6 +16,7 @@ names = [
   'tree/test_freemap',
   'history/test_history',
   'serve/test_eval',
+  'store/test_failed_reads',
   'serve/test_folders',
   'serve/test_fronts',
   'serve/test_install',
@@ -69,6 +70,7 @@ endif
 fs = import('fs')
 wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space': '-Wl,--wrap=statvfs64',
   'test_install_space': '-Wl,--wrap=statvfs64',
+  'test_failed_reads': '-Wl,--wrap=fsync',
   'test_archive_model': '-Wl,--wrap=clock_wall_ms',
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
 # These also run with a store whose pages seem to be missing at random (tests/support/lib/cold_store.c).
@@ -104,7 +106,7 @@ foreach name : ['test_compact', 'test_pager', 'test_rot', 'test_scrub', 'test_sp
 endforeach
 # The same in a store with a memtable (storaged/tree/memtable.h), except tests without a store and
 # those that choose the format themselves. CI runs the short ones that compare the store with a model.
-model_names = ['test_change_log', 'test_change_times', 'test_eval', 'test_random_scans', 'test_store', 'test_transaction', 'test_view']
+model_names = ['test_change_log', 'test_change_times', 'test_eval', 'test_failed_reads', 'test_random_scans', 'test_store', 'test_transaction', 'test_view']
 foreach name : programs.keys()
   if name in ['test_archive_model', 'test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
               'test_memory', 'test_pager', 'test_ranges', 'test_rot', 'test_slow_clients', 'test_text_search', 'test_tree']

@@ -1,7 +1,11 @@
 /* Whichever page goes bad while storaged runs, a reply is the same as before, or a refusal. */
 #include "tests/unit/storaged/caller.h"
 
+#include "proto/commands/eval.h"
 #include "proto/commands/lock.h"
+#include "proto/raft/quota.h"
+#include "proto/reads/evaluate.h"
+#include "proto/reads/lease_list.h"
 #include "storaged/store/leases.h"
 
 #include <sys/wait.h>
@@ -103,9 +107,68 @@ static uint32_t show_lock(void)
     return show((struct lease_request){.lock = "job", .lock_bytes = 3});
 }
 
-static uint32_t (*const requests[])(void) = {list_keys,          list_old_keys, list_versions,
-                                             list_keys_of_lease, show_lease,    show_owner,
-                                             show_lock,          watch_replaced};
+static uint32_t list_leases(void)
+{
+    struct buffer body = {0};
+    struct lease_listed_head head;
+    struct message_list leases;
+    struct listed_lease lease;
+    uint32_t checksum = 0;
+    caller.client = raftd;
+    lease_list_use_encode(&body, &(struct lease_list_use){1, 0, {.count_max = LEASE_LIST_MAX}});
+    struct wire_reader reply =
+        caller_call(&caller, PROTO_LEASE_LIST_USE, &body, PROTO_LEASE_LIST_USED);
+    ck_assert_int_eq(lease_listed_decode(&reply, &head, &leases), 0);
+    while (lease_listed_next(&leases, &lease))
+        checksum = crc32c(checksum, &lease.id, sizeof(lease.id));
+    buffer_free(&body);
+    return head.status ? REFUSED : checksum;
+}
+
+/* Before a transaction with writes is proposed, storaged says whether it has the revisions to read. */
+static uint32_t check_revision_of_transaction(void)
+{
+    struct buffer command = {0};
+    struct eval_result result;
+    struct message_list items;
+    struct eval_item item = {EVAL_DELETE, .branch = eval_then(0), .key = value, .key_bytes = 1};
+    eval_put_head(&command, &(struct eval_head){.records_bytes_max = 4096}, 3);
+    eval_put_item(&command, &(struct eval_item){EVAL_BEGIN});
+    eval_put_item(&command, &item);
+    item.kind = EVAL_RANGE;
+    item.number = LEASES;
+    eval_put_item(&command, &item);
+    caller.client = httpd;
+    struct evaluate call = {.command = command.bytes, .command_bytes = command.length};
+    struct wire_reader reply =
+        caller_call(&caller, PROTO_EVALUATE, evaluate_message(&call), PROTO_EVALUATED);
+    ck_assert_int_eq(eval_result_decode(&reply, &result, &items), 0);
+    buffer_free(&command);
+    return result.status ? REFUSED : (uint32_t)result.oldest;
+}
+
+/* At the quota, an existing key may still change. */
+static uint32_t check_quota(void)
+{
+    struct buffer body = {0}, command = {0};
+    struct quota_checked checked;
+    command_encode(&command, &(struct command){.operation = COMMAND_PUT,
+                                               .key = (const uint8_t *)"changing",
+                                               .key_bytes = 8});
+    quota_check_begin(&body, &(struct quota_check){0});
+    quota_check_add(&body, &(struct propose_record){false, command.bytes, command.length});
+    caller.client = raftd;
+    struct wire_reader reply = caller_call(&caller, PROTO_QUOTA_CHECK, &body, PROTO_QUOTA_CHECKED);
+    ck_assert_int_eq(quota_checked_decode(&reply, &checked), 0);
+    buffer_free(&command);
+    buffer_free(&body);
+    return checked.verdicts[0] == PROTO_STATUS_BUSY ? REFUSED : checked.verdicts[0];
+}
+
+static uint32_t (*const requests[])(void) = {
+    list_keys,  list_old_keys, list_versions,  list_keys_of_lease, show_lease,
+    show_owner, show_lock,     watch_replaced, list_leases,        check_revision_of_transaction,
+    check_quota};
 enum { REQUESTS = sizeof(requests) / sizeof(*requests) };
 
 /* ---- the test ---- */
@@ -135,19 +198,6 @@ static void fill(struct store *store)
     checkpoint(store);
 }
 
-static void flip_bit(uint64_t page)
-{
-    static uint64_t now_ms = UINT64_MAX / 2;
-    int fd = open(TREE_FILE, O_RDWR);
-    off_t offset = (off_t)(page * PAGE_BYTES + 100);
-    uint8_t byte;
-    ck_assert_int_eq(pread(fd, &byte, 1, offset), 1);
-    byte ^= 1;
-    ck_assert_int_eq(pwrite(fd, &byte, 1, offset), 1);
-    close(fd);
-    pager_expire_verified(store_pager(caller_store(&caller)), now_ms += PAGER_VERIFIED_MS);
-}
-
 START_TEST(test_damaged_page_changes_no_reply)
 {
     uint32_t expected[REQUESTS];
@@ -156,22 +206,40 @@ START_TEST(test_damaged_page_changes_no_reply)
     httpd = caller.client;
     raftd = harness_dial(&caller.harness, PROTO_ROLE_RAFTD);
     fill(caller_store(&caller));
+    quota_start(&caller.harness.storaged.quota, 1);
     for (unsigned i = 0; i < REQUESTS; i++)
         ck_assert_uint_ne(expected[i] = requests[i](), REFUSED);
     for (uint64_t page = 0; page < pager_pages(store_pager(caller_store(&caller))); page++) {
-        flip_bit(page);
+        flip_bit(caller_store(&caller), page);
         for (unsigned i = 0; i < REQUESTS; i++) {
             uint32_t reply = requests[i]();
             ck_assert_msg(reply == expected[i] || reply == REFUSED, "request %u, page %u", i,
                           (unsigned)page);
             refusals[i] += reply == REFUSED;
         }
-        flip_bit(page);
+        flip_bit(caller_store(&caller), page);
     }
     for (unsigned i = 0; i < REQUESTS; i++)
         ck_assert_msg(refusals[i] > 0, "request %u", i);
     bus_client_free(raftd);
     caller.client = httpd;
+    caller_close(&caller);
+}
+END_TEST
+
+START_TEST(test_lease_that_a_new_leader_could_not_read_expires_later)
+{
+    struct buffer command = {0};
+    caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    struct store *store = caller_store(&caller);
+    lease_grant_encode(&command, &(struct lease_grant){LIMIT_TTL_MS_MIN});
+    (void)caller_apply(&caller, &command);
+    checkpoint(store);
+    flip_bit(store, store_trees(store)[TREE_SYSTEM].root.number);
+    caller_count_leases(&caller, 1);
+    ck_assert_str_ne(store_damage(store), "");
+    flip_bit(store, store_trees(store)[TREE_SYSTEM].root.number);
+    ck_assert_uint_eq(caller_await_report(&caller, 1).left, 1);
     caller_close(&caller);
 }
 END_TEST
@@ -184,7 +252,7 @@ static void apply_to_damaged_store(void)
     struct store *store = caller_store(&caller);
     fill(store);
     for (uint64_t page = 0; page < pager_pages(store_pager(store)); page++)
-        flip_bit(page);
+        flip_bit(caller_store(&caller), page);
     command_encode(&command,
                    &(struct command){.operation = COMMAND_PUT, .key = value, .key_bytes = 1});
     apply_begin(&body, &(struct apply_head){store_applied_index(store) + 1});
@@ -244,4 +312,5 @@ END_TEST
 
 UNIT_MAIN("damaged_pages", test_gets_of_old_revisions_keep_no_copies_of_short_runs,
           test_entry_that_needs_a_damaged_page_ends_the_process_at_once,
+          test_lease_that_a_new_leader_could_not_read_expires_later,
           test_damaged_page_changes_no_reply)

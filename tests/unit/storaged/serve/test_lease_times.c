@@ -46,7 +46,7 @@ static void begin_leadership(void)
     struct lease_info lease = {0};
     lease_times_reset(times);
     while (!leases_find(store, lease.id + 1, &lease))
-        lease_times_load(times, &lease);
+        ck_assert_int_eq(lease_times_load(times, &lease), 0);
     lease_times_on_poll(times, may_save);
 }
 
@@ -320,7 +320,30 @@ START_TEST(test_large_leases_expire_one_at_a_time)
 }
 END_TEST
 
-UNIT_MAIN("lease_times", test_lease_of_30_days_expires_although_the_leader_changes_weekly,
+/* The other members would store a guessed deadline, and the lease cannot be renewed meanwhile. */
+START_TEST(test_lease_that_cannot_be_read_causes_no_entry)
+{
+    set_up();
+    COMMIT(lease_grant_as, 10 * MINUTE, 1);
+    for (unsigned round = 0; round < 2; round++) { /* before and after its deadline is saved */
+        checkpoint(store);
+        entries = 0;
+        flip_bit(store, store_trees(store)[TREE_SYSTEM].root.number);
+        lease_times_on_poll(times, may_save);
+        pass(20 * MINUTE);
+        flip_bit(store, store_trees(store)[TREE_SYSTEM].root.number);
+        ck_assert_uint_eq(entries, 0);
+        pass(MINUTE);
+        if (!round)
+            check_remaining(1, 9 * MINUTE - LEASE_TIMES_STEP_MS, 2 * SECOND);
+    }
+    ck_assert_uint_eq(lease_of(1).id, 0);
+    tear_down();
+}
+END_TEST
+
+UNIT_MAIN("lease_times", test_lease_that_cannot_be_read_causes_no_entry,
+          test_lease_of_30_days_expires_although_the_leader_changes_weekly,
           test_lease_gains_at_most_ten_seconds_from_a_new_leader,
           test_regular_renewals_cause_no_entries, test_renewal_waits_until_the_deadline_is_cleared,
           test_new_lease_with_the_same_id_does_not_get_the_deadline,

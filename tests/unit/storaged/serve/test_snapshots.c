@@ -193,13 +193,12 @@ START_TEST(test_snapshots_report_a_damaged_page)
     fill_store(store, 2000, 1);
     checkpoint(store);
     store_close(store);
-    uint8_t *bytes = read_file(&length);
-    for (size_t at = 2 * 4096 + 100; at < length; at += 4096)
-        if (page_type(bytes + at - 100) == PAGE_LEAF)
-            bytes[at] ^= 1;
-    write_file(bytes, length);
-    free(bytes);
     harness_open(&harness);
+    uint8_t *bytes = read_file(&length);
+    for (uint64_t page = PAGE_METAS; page < length / PAGE_BYTES; page++)
+        if (page_type(bytes + page * PAGE_BYTES) == PAGE_LEAF)
+            flip_bit(harness.storaged.store, page);
+    free(bytes);
     struct snapshot_opened opened = harness_open_snapshot(&harness, 60000);
     ck_assert_uint_eq(harness_read_chunk(&harness, opened.view, 0, &chunk, &is_last),
                       PROTO_STATUS_DAMAGED);

@@ -66,15 +66,6 @@ static uint64_t page_of_meta(size_t offset)
     return page;
 }
 
-static void damage_page(uint64_t number)
-{
-    size_t length;
-    uint8_t *bytes = read_file(&length);
-    bytes[number * PAGE_BYTES + 100] ^= 1;
-    write_file(bytes, length);
-    free(bytes);
-}
-
 static struct store *reopen(struct store *store)
 {
     checkpoint(store);
@@ -147,16 +138,19 @@ START_TEST(test_system_damaged_page_is_found)
     uint64_t child = branch_child(bytes + root * PAGE_BYTES, 0).number;
     free(bytes);
 
-    damage_page(child);
+    flip_bit(NULL, child);
     ck_assert_int_gt(tools_check(TREE_FILE, ignore, NULL, NULL, &error), 0);
+    ck_assert_int_eq(store_open(&store, TREE_FILE, &error), -EBADMSG);
+    flip_bit(NULL, child);
     store = open_store();
     ck_assert_uint_eq(store_applied_index(store), 2);
+    flip_bit(store, child);
     ck_assert_int_eq(system_get(store, key_of(0), &record), -EBADMSG);
     store_close(store);
 
-    damage_page(child); /* restores it */
+    flip_bit(NULL, child); /* restores it */
     check_pages();
-    damage_page(root);
+    flip_bit(NULL, root);
     store = open_store();
     ck_assert_uint_eq(store_applied_index(store), 1);
     check_records(store, 1);
@@ -171,7 +165,7 @@ START_TEST(test_system_pages_stay_in_use_if_the_free_map_is_lost)
     struct store *store = open_store();
     put_records(store, 1);
     store_close(reopen(store));
-    damage_page(page_of_meta(META_FREE_MAP));
+    flip_bit(NULL, page_of_meta(META_FREE_MAP));
     store = open_store();
     for (unsigned round = 0; round < 3; round++) {
         for (unsigned i = 0; i < 1000; i++)
