@@ -25,6 +25,8 @@ struct survey {
     struct buffer entries;        /* as in APPLY */
     uint64_t next_index;          /* after them */
     struct buffer out;
+    struct applied_entry applied; /* for a salvage */
+    bool is_outdated;             /* the log has another entry at that index */
 };
 
 static int fail(const struct error *error, int code)
@@ -52,6 +54,7 @@ static int open_log(struct survey *survey, struct error *error)
                                   .previous_index = state->compacted_index,
                                   .previous_term = state->compacted_term,
                                   .applied_index = applied_file_read().index,
+                                  .proven = applied_file_read_proven(state->identity.number),
                                   .on_durable = on_durable,
                                   .on_failed = on_failed};
     uint64_t torn_bytes;
@@ -223,6 +226,14 @@ int survey_write_entries(const struct config *config, const char *index)
     return code ? fail(&error, code) : EXIT_CODE_OK;
 }
 
+static bool salvage_entry(void *context, const struct record *record)
+{
+    struct survey *survey = context;
+    if (record->index == survey->applied.index)
+        survey->is_outdated = record->term != survey->applied.term;
+    return add_entry(survey, record);
+}
+
 int survey_salvage(const struct config *config)
 {
     static struct survey survey; /* large */
@@ -232,11 +243,12 @@ int survey_salvage(const struct config *config)
         return fail(&error, error_set_errno(&error, -errno, "cannot use %s", config->data_dir));
     backup_put_header(&survey.out);
     /* After a crash, only this file shows that the last segment or write has vanished. */
-    int code =
-        log_salvage(!file_is_present(APPLIED_FILE_PATH), add_entry, &survey, &last_index, &error);
-    uint64_t applied_index = applied_file_read().index;
-    if (!code && last_index != LOG_END_UNKNOWN && write_entries(&survey))
-        apply_begin(&survey.entries, &(struct apply_head){MAX(last_index, applied_index) + 1});
+    survey.applied = applied_file_read();
+    int code = log_salvage(!file_is_present(APPLIED_FILE_PATH), salvage_entry, &survey, &last_index,
+                           &error);
+    last_index = MAX(last_index, survey.applied.index);
+    if (!code && last_index != LOG_END_UNKNOWN && !survey.is_outdated && write_entries(&survey))
+        apply_begin(&survey.entries, &(struct apply_head){last_index + 1});
     if (!code)
         code = finish_entries(&survey, &error);
     survey_close(&survey);

@@ -1,18 +1,24 @@
 #include "proto/contracts/applied_file.h"
 
+#include "common/file.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define FLAGS (O_CLOEXEC | O_NOFOLLOW)
 
 struct content {
     struct applied_entry applied, acknowledged;
-    uint64_t cluster; /* of `acknowledged` */
+    uint64_t cluster;  /* of `acknowledged` */
+    uint64_t owner;    /* from raftd: the seed of the next checksums */
+    uint64_t checksum; /* of `applied` */
 };
 
 /* A system call for each batch would slow down writes by a twentieth. But through a mapping, a full disk
@@ -48,12 +54,35 @@ int applied_file_map(void)
     return sigaction(SIGBUS, &action, &other_action) ? -errno : 0;
 }
 
-/* Half of an entry is harmless, because raftd compares it with its log. */
+/* The factor is odd, so a change of one argument always changes the result. */
+static uint64_t mix(uint64_t seed, uint64_t first, uint64_t second)
+{
+    const uint64_t factor = 0x9e3779b97f4a7c15;
+    return ((seed ^ first) * factor ^ second) * factor;
+}
+
+/* A restored file may get the inode number of a deleted one, but not its birth time. */
+static uint64_t owner_of(uint64_t member)
+{
+    static const char *const paths[] = {APPLIED_FILE_PATH, DATADIR_RAFT_PATH};
+    uint64_t owner = member;
+    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
+        struct statx status = {0};
+        (void)statx(AT_FDCWD, paths[i], 0, STATX_INO | STATX_BTIME, &status);
+        owner = mix(owner, status.stx_ino,
+                    (uint64_t)status.stx_btime.tv_sec << 32 | status.stx_btime.tv_nsec);
+    }
+    return owner;
+}
+
+/* Half of an entry is harmless, because it is no proof, and raftd compares it with its log. */
 int applied_file_write(const struct applied_entry *entry)
 {
     if (sigsetjmp(write_failed, 0))
         return -ENOSPC;
+    uint64_t checksum = mix(mapped->owner, entry->index, entry->term);
     mapped->applied = *entry;
+    mapped->checksum = checksum;
     return 0;
 }
 
@@ -100,19 +129,46 @@ struct applied_entry applied_file_read(void)
     return read_content().applied;
 }
 
+struct applied_entry applied_file_read_proven(uint64_t member)
+{
+    struct content content = read_content();
+    uint64_t checksum = mix(owner_of(member), content.applied.index, content.applied.term);
+    return content.checksum == checksum ? content.applied : (struct applied_entry){0};
+}
+
 struct applied_entry applied_file_read_acknowledged(uint64_t cluster)
 {
     struct content content = read_content();
     return content.cluster == cluster ? content.acknowledged : (struct applied_entry){0};
 }
 
-int applied_file_clear(void)
+static int write_at(const void *bytes, size_t length, off_t offset)
 {
     int fd = open(APPLIED_FILE_PATH, O_WRONLY | FLAGS);
     if (fd < 0)
         return -errno;
-    int code =
-        pwrite(fd, &(struct applied_entry){0}, sizeof(struct applied_entry), 0) < 0 ? -errno : 0;
+    int code = pwrite(fd, bytes, length, offset) < 0 ? -errno : 0;
     (void)close(fd);
     return code;
+}
+
+int applied_file_claim(uint64_t member)
+{
+    uint64_t owner = owner_of(member);
+    return write_at(&owner, sizeof(owner), offsetof(struct content, owner));
+}
+
+int applied_file_clear(void)
+{
+    return write_at(&(struct applied_entry){0}, sizeof(struct applied_entry), 0);
+}
+
+int applied_file_sync(void)
+{
+    int fd, code = file_open("applied.sync", APPLIED_FILE_PATH, O_RDONLY | FLAGS, 0, &fd);
+    if (code)
+        return code;
+    code = file_sync("applied.sync", fd);
+    file_close(fd);
+    return code ? code : file_sync_name("applied.sync", APPLIED_FILE_PATH);
 }

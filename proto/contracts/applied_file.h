@@ -5,7 +5,15 @@
  * The file also names the last forwarded write that raftd has acknowledged, which the node may not have
  * applied or even received. Local reads wait for it after a restart, too (invariant 21).
  *
- * Both write through a mapping and never sync. After a power failure, the file may name earlier entries or none. */
+ * Both write through a mapping, without a sync. After a power failure, the file may name earlier
+ * entries or none.
+ *
+ * A node applies only committed entries that its own log has synced (consensus_apply_index), and
+ * never truncates them. So no crash leaves a log without the applied entry: the disk has lost a
+ * write. But the file may also be damaged, have outlived its data, or be part of a copy whose files
+ * are from different moments. So the entry has a checksum, which also covers the member's number
+ * and the inodes of this file and of raft/. Only then is it a proof. Release 0.7 neither reads nor
+ * updates the checksum. The acknowledged entry proves nothing about the log. */
 #pragma once
 
 #include "common/datadir.h"
@@ -27,6 +35,12 @@ int applied_file_write_acknowledged(uint64_t cluster, const struct applied_entry
 void applied_file_unmap(void);
 
 struct applied_entry applied_file_read(void);
+/* The same if it is a proof for this member's log; otherwise zeros. */
+struct applied_entry applied_file_read_proven(uint64_t member);
 struct applied_entry applied_file_read_acknowledged(uint64_t cluster);
-/* Returns 0 or a negative errno. */
+/* They return 0 or a negative errno. */
 int applied_file_clear(void);
+int applied_file_sync(void);
+/* For raftd, once store and log belong to this member: the entries that storaged writes from
+ * now on are proofs. */
+int applied_file_claim(uint64_t member);

@@ -60,6 +60,7 @@ int consensus_open_log(struct consensus *consensus, struct error *error)
         .previous_index = consensus->hard_state.compacted_index,
         .previous_term = consensus->hard_state.compacted_term,
         .applied_index = applied_file_read().index,
+        .proven = applied_file_read_proven(consensus->hard_state.identity.number),
         .version_min = &consensus->membership.version_min,
         .on_durable = on_durable,
         .on_disk_full = on_log_full,
@@ -73,6 +74,8 @@ int consensus_open_log(struct consensus *consensus, struct error *error)
     memcpy(options.cluster_id, consensus->hard_state.identity.cluster_id,
            sizeof(options.cluster_id));
     int code = log_open(&consensus->log, &options, &cut_bytes, error);
+    if (code == -EBADMSG) /* it may be the only evidence, which a power failure must not erase */
+        (void)applied_file_sync();
     if (consensus->damaged_path[0]) {
         note_damage(consensus, error);
         return 0;

@@ -250,8 +250,9 @@ static int check_overlap(struct consensus *consensus, uint64_t stored_index, uin
     return 0;
 }
 
-/* What storaged had applied before a crash is committed (invariant 20). If the log does not have that
- * entry, the data was replaced, and storaged must not wait for it. */
+/* What storaged had applied before a crash is committed (invariant 20). log_open has refused a log
+ * that lacks a proven entry. An entry without proof may belong to other data, so storaged must not
+ * wait for it if the log lacks it. */
 static uint64_t check_applied_file(struct consensus *consensus, uint64_t stored_index)
 {
     struct applied_entry entry = applied_file_read();
@@ -272,6 +273,8 @@ static int start_running(struct consensus *consensus, uint64_t stored_index, str
     int code = start_core(consensus, error);
     if (code)
         return code;
+    /* If this fails, the file merely proves nothing. */
+    (void)applied_file_claim(consensus->hard_state.identity.number);
     consensus->phase = PHASE_RUNNING;
     consensus->members_changed = true;
     consensus->tick_ms = loop_now_ms(consensus->options.loop);
@@ -309,7 +312,8 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
     }
     if (install->is_pending)
         code = end_install(consensus, stored_index, stored_term, error);
-    if (!code && consensus->damaged_path[0])
+    /* A store of a later term shows that raft/ was replaced, which is refused below. */
+    if (!code && consensus->damaged_path[0] && stored_term <= consensus->hard_state.raft.term)
         return start_without_log(consensus, error);
     if (!code && check_overlap(consensus, stored_index, stored_term, error))
         return consensus_give_up_log(consensus, stored_term, error)

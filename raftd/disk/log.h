@@ -8,11 +8,13 @@
  * A crash can leave an incomplete write at the end of the newest file, a torn tail. log_open
  * removes it and reports its size. Everything else that is wrong with the files is damage: log_open
  * refuses it with file and offset, and changes nothing. A damaged last batch looks like a torn tail,
- * unless a seal (log_seal) or `applied_index` shows that it was complete. */
+ * unless a seal (log_seal) or `applied_index` shows that it was complete. One that has vanished looks
+ * as if it was never written, unless a seal or `proven` shows otherwise. */
 #pragma once
 
 #include "common/histogram.h"
 #include "common/loop.h"
+#include "proto/contracts/applied_file.h"
 #include "raftd/core/terms.h"
 #include "raftd/disk/record.h"
 #include "raftd/disk/segment.h"
@@ -26,6 +28,7 @@ struct log_options {
     uint64_t previous_index, previous_term;
     uint64_t
         applied_index; /* storaged has applied this entry, so none up to it is torn; 0: unknown */
+    struct applied_entry proven; /* this log has synced it (applied_file_read_proven) */
     const uint16_t
         *version_min; /* that the members need, for the form of new records; may be NULL */
     /* A batch is durable; this is its last entry. Called from the event loop. */
@@ -35,7 +38,8 @@ struct log_options {
     void (*on_disk_full)(void *context);
     void (*on_failed)(void *context, int code); /* the process must exit (invariant 7) */
     void *context;
-    /* If log_open fails because one file is damaged or unreadable, this gets its path. May be NULL. */
+    /* If log_open fails because one file is damaged, outdated or unreadable, this gets its path.
+     * May be NULL. */
     char (*damaged_path)[SEGMENT_NAME_BYTES];
 };
 

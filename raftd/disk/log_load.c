@@ -218,6 +218,21 @@ static int log_check_range(struct log *log, struct error *error)
     return 0;
 }
 
+/* If the lost write has replaced entries, the log has their predecessors, with an earlier term. */
+static int log_check_proven(const struct log *log, struct error *error)
+{
+    const struct applied_entry *proven = &log->options.proven;
+    if (proven->index <= log->terms_found.base_index ||
+        terms_at(&log->terms_found, proven->index) == proven->term)
+        return 0;
+    if (log->options.damaged_path)
+        log_newest_path(log, *log->options.damaged_path);
+    return error_set(error, -EBADMSG,
+                     "raft/ has lost a write: the log lacks entry %llu of term %llu, which was "
+                     "applied according to " APPLIED_FILE_PATH,
+                     (unsigned long long)proven->index, (unsigned long long)proven->term);
+}
+
 /* Where the entries begin that no record calls durable. */
 static uint64_t offset_of_unsynced(const struct log *log, const struct segment *segment)
 {
@@ -260,6 +275,8 @@ int log_load(struct log *log, uint64_t *ret_torn_bytes, struct error *error)
     }
     if (!code)
         code = log_check_range(log, error);
+    if (!code)
+        code = log_check_proven(log, error);
     if (!code && log->newest)
         code = log_write_tail(log, tail.bytes, error);
     for (size_t i = 0; i < skip && !code; i++) {

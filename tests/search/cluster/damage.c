@@ -9,6 +9,7 @@
 
 #include <fcntl.h>
 #include <glob.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PAGE_BYTES 4096u
@@ -92,8 +93,21 @@ static uint64_t offset_of(const char *path, enum log_place place)
     unsigned count = find_records(path, applied_file_read().index, offsets, &has_more);
     if (!count || (place == LOG_LAST_WRITE && has_more))
         return 0;
+    if (place == LOG_LOST_END)
+        return offsets[count - 1];
     uint64_t i = place == LOG_LAST_WRITE ? count - 1 : random_below(count);
     return offsets[i] + random_below(offsets[i + 1] - offsets[i]);
+}
+
+/* A running raftd would continue behind the gap, and its next record would show the loss. */
+static void lose_end(struct node *node, const char *path, uint64_t at)
+{
+    struct stat status;
+    trace("fault", "%s of n%u loses all from %lu on", path, node->number, at);
+    REQUIRE(!stat(path, &status) && !truncate(path, (off_t)at) && !truncate(path, status.st_size),
+            "cannot damage %s", path);
+    process_kill(&node->machine->processes[RAFTD]);
+    goal_reach("a lost write at the end of a log");
 }
 
 bool damage_log(struct node *node, enum log_place place)
@@ -101,14 +115,17 @@ bool damage_log(struct node *node, enum log_place place)
     glob_t found;
     if (!enter_member(node) || glob("raft/0*.log", 0, NULL, &found))
         return false;
-    bool is_newest = place == LOG_LAST_WRITE || one_in(2);
+    bool is_newest = place == LOG_LAST_WRITE || place == LOG_LOST_END || one_in(2);
     const char *path =
         found.gl_pathv[is_newest ? found.gl_pathc - 1 : random_below(found.gl_pathc)];
     uint64_t at = offset_of(path, place);
     if (at) {
         note_damage(node, HAD_BAD_LOG);
         node->machine->keeps_applied = true;
-        flip_bit(node, path, at);
+        if (place == LOG_LOST_END)
+            lose_end(node, path, at);
+        else
+            flip_bit(node, path, at);
     }
     if (at && place == LOG_LAST_WRITE)
         goal_reach("damage in a log's last write");

@@ -4,7 +4,8 @@
 
 #include "tests/search/cluster/nodes.h"
 
-enum log_place { LOG_VERSION, LOG_HEADER, LOG_RECORD, LOG_LAST_WRITE, LOG_PLACES };
+/* LOG_LOST_END flips no bit: the last applied entry vanishes with all later ones, and raftd is killed. */
+enum log_place { LOG_VERSION, LOG_HEADER, LOG_RECORD, LOG_LAST_WRITE, LOG_LOST_END, LOG_PLACES };
 
 /* Both return false if the node has not joined yet, so that nobody would repair it. */
 bool damage_store(struct node *node);

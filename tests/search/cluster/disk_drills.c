@@ -153,6 +153,11 @@ static void spoil_last_write(void)
     spoil_log(LOG_LAST_WRITE, true);
 }
 
+static void lose_last_write(void)
+{
+    spoil_log(LOG_LOST_END, true);
+}
+
 /* Without run/applied, the seal of the log shows that the write was complete. If that is lost too, the store does. */
 static void spoil_last_write_after_stop(void)
 {
@@ -198,7 +203,7 @@ void disk_drills_run(void)
         lose_power_at_commit,        lose_power_at_commit,   tear_log,
         lose_power_after_compaction, lose_power_in_snapshot, spoil_last_write,
         spoil_last_write_after_stop, spoil_format_version,   spoil_running_log,
-        spoil_most_stores,           fail_all_reads,
+        spoil_most_stores,           fail_all_reads,         lose_last_write,
     };
     for (unsigned i = 0; i < COUNT(drills); i++) {
         trace("story", "disk drill %u", i);

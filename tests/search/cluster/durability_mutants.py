@@ -10,6 +10,9 @@ DURABILITY_MUTANTS = [
          "log->options.context, log->durable_index, last_term);",
          "log->options.context, log->last_index, log->last_term);"),
     ]),
+    ("run/applied is no proof of a lost write", "lost_entries|entries_lost", [
+        ("raftd/disk/log_load.c", "code = log_check_proven(log, error);", "(void)log_check_proven;"),
+    ]),
     ("the name of an installed snapshot is not synced", LOST_STORE, [
         ("storaged/tree/bulk.c", 'code = file_code_of_sync(file_sync_name("bulk.directory.sync", bulk->path));', ""),
     ]),

@@ -21,6 +21,7 @@ static struct {
     {"a power loss at a rename"},
     {"an aimed power loss of all nodes"},
     {"damage in a log's last write"},
+    {"a lost write at the end of a log"},
     {"damage in a log's format version"},
     {"damage on several nodes at once"},
     {"read errors on all nodes"},

@@ -127,6 +127,12 @@ def overwrite(path, offset, content):
         file.write(content)
 
 
+def lose_last_record(path):
+    """Leaves a segment as it was before that write."""
+    start, end = offsets_of_records(path.read_bytes())[-2:]
+    overwrite(path, start, bytes(end - start))
+
+
 def crashes_of(nodes):
     """The launcher restarts a daemon, so only the log shows that damage has crashed it."""
     return [line for node in nodes for line in node.output().splitlines()

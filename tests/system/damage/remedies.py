@@ -10,6 +10,7 @@ import pathlib
 import re
 import shutil
 import socketserver
+import struct
 import subprocess
 import sys
 import threading
@@ -217,6 +218,33 @@ class Alone(unittest.TestCase):
         result = salvage(self.node)
         self.assertEqual((result.values, result.labels("any")), (VALUES, {"uncertain"}))
         self.assertEqual(request(self.node.start().http, "GET /kv/first")[0], 401)
+
+    def crash_after_a_write(self):
+        """Returns its revision. The store is put back, in case it has had a checkpoint meanwhile."""
+        node = self.node
+        node.stop()
+        store = files.store_of(node).read_bytes()
+        revision = node.start().put("last", "v")
+        node.kill()
+        files.store_of(node).write_bytes(store)
+        return revision
+
+    def test_lost_last_write_is_refused_and_uncertain(self):
+        self.crash_after_a_write()
+        files.lose_last_record(files.segments_of(self.node)[-1])
+        self.check_refusal("has lost a write")
+        done = launch(self.node, "recover", "--yes")
+        self.assertEqual((done.returncode, "has lost a write" in done.stdout), (125, True), done)
+        result = salvage(self.node)
+        self.assertEqual((result.values, result.labels("last")), (VALUES, {"uncertain"}))
+
+    def test_entry_of_an_earlier_term_than_the_applied_one_is_uncertain(self):
+        revision = self.crash_after_a_write()
+        applied = self.node.data / "run/applied"
+        index, term = struct.unpack_from("2Q", applied.read_bytes())
+        self.assertEqual(index, revision)
+        files.overwrite(applied, 0, struct.pack("2Q", index, term + 1))
+        self.assertEqual(salvage(self.node).labels("any"), {"uncertain"})
 
     def test_file_without_its_log(self):
         source = move_aside(self.node)

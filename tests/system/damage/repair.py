@@ -359,14 +359,14 @@ class Log(Three):
         self.assertNotIn("event=snapshot_receiving", self.leader.output())
         self.assertIn("clean", self.leader.shell("scrub"))
 
-    def test_no_vote_without_the_log(self):
+    def check_no_vote_after(self, damage):
         """Only the damaged node and the stopped leader have the last write, so the third node must not lead."""
         self.third.kill()
         self.leader.put("last", "the last record")
         self.assertEqual(self.follower.get("last"), "the last record")
         self.leader.kill()
         self.follower.kill()
-        self.assertTrue(files.flip_text(files.segments_of(self.follower)[0], b"the last record"))
+        damage(files.segments_of(self.follower)[0])
         self.follower.spawn()
         self.third.spawn()
         self.follower.wait_until("it waits", lambda: "repairing" in readiness(self.follower))
@@ -377,6 +377,12 @@ class Log(Three):
         self.leader.spawn()
         self.wait_until_repaired(self.follower)
         self.assertEqual(self.follower.get("last"), "the last record")
+
+    def test_no_vote_without_the_log(self):
+        self.check_no_vote_after(lambda path: self.assertTrue(files.flip_text(path, b"the last record")))
+
+    def test_no_vote_after_a_lost_write(self):
+        self.check_no_vote_after(files.lose_last_record)
 
     def test_leader_cannot_read_entries_for_a_follower(self):
         self.third.stop()

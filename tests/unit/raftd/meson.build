@@ -1,5 +1,5 @@
 foreach name : ['test_consensus', 'test_consensus_snapshot', 'test_core', 'test_dispatch', 'test_files', 'test_formation',
-  'test_health_pace', 'test_removal', 'test_reports', 'test_samples', 'test_log', 'test_log_scrub']
+  'test_health_pace', 'test_lost_write', 'test_removal', 'test_reports', 'test_samples', 'test_log', 'test_log_scrub']
   test(name, executable('raftd_' + name, name + '.c', dependencies: [raftd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'raftd'] + (name.startswith('test_log') ? ['threads'] : []),
     timeout: 300, priority: name == 'test_log' ? 50 : 0)

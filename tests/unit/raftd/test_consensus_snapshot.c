@@ -2,36 +2,6 @@
 #include "tests/unit/injected_clock.h"
 #include "tests/unit/raftd/consensus_node.h"
 
-static void put_membership(struct buffer *into, struct membership *membership)
-{
-    *membership = (struct membership){.count = 2, .numbers = {LEADER, self()}};
-    membership->servers[0] =
-        (struct raft_server){.id = "node1", .raft_address = "h1:1", .http_url = "u", .voter = true};
-    consensus_own_server(&config, &membership->servers[1]);
-    membership_encode(into, membership);
-}
-
-static void hear_of_snapshot(uint64_t index, uint64_t term)
-{
-    struct raft_message message = {
-        .type = RAFT_SNAPSHOT, .from = LEADER, .to = self(), .term = term, .index = index};
-    message.log_term = term;
-    consensus_message(consensus, &message);
-}
-
-static void begin_install(uint64_t index, uint64_t term)
-{
-    struct membership membership;
-    struct buffer configuration = {0};
-    put_membership(&configuration, &membership);
-    hear_of_snapshot(index, term);
-    ck_assert_int_eq(
-        consensus_install_begin(consensus, index, term, configuration.bytes, configuration.length),
-        0);
-    ck_assert(consensus_is_installing(consensus));
-    buffer_free(&configuration);
-}
-
 /* ---- pauses of the process ---- */
 
 /* Much longer than any election timeout. Returns after the first turn that follows. */
