@@ -40,6 +40,7 @@ static const char *const watch_parameters[] = {"key",      "prefix",  "from",   
                                                "event",    "times",   "authors", "keys_only",
                                                "previous", "initial", NULL};
 static const char *const backup_parameters[] = {"etcd", NULL};
+static const char *const force_parameter[] = {"force", NULL};
 static const char *const since_parameter[] = {"since", NULL};
 static const char *const ready_parameters[] = {"verbose", "codes", "exclude", NULL};
 
@@ -89,7 +90,7 @@ const struct route routes[] = {
 
     {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                tokens_serve_list, PAGE},
     {"/tokens",       ROUTE_EXACT, METHOD_POST,   ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, NULL,               tokens_serve_create},
-    {"/tokens/",      ROUTE_BELOW, METHOD_DELETE, ACCESS_TOKENS,   no_parameters,     0,                    tokens_prepare_id,   serve_write},
+    {"/tokens/",      ROUTE_BELOW, METHOD_DELETE, ACCESS_TOKENS,   force_parameter,   0,                    tokens_prepare_id,   serve_write},
     {"/whoami",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                tokens_serve_own, PAGE},
 
     {"/status",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_status},

@@ -3,6 +3,7 @@
 #include "common/json.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
+#include "httpd/api/range.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/writes/writes.h"
@@ -290,17 +291,56 @@ void tokens_serve_create(struct request *request)
     writes_add(request->front->writes, request);
 }
 
+/* Who would get all rights without the token of a salvage. NULL: nobody, or there is no such token. */
+static const char *admitted_without_salvage(const struct front *front)
+{
+    if (access_accounts(front)->state.is_enabled || access_may_trust_ca(front))
+        return NULL;
+    if (!access_token_at(front, 1) && !front->config->initial_token_file[0])
+        return "clients without a token";
+    return front->config->etcd_trust_client_ca ? "client certificates (etcd_trust_client_ca)"
+                                               : NULL;
+}
+
+/* storaged cannot refuse this, because it knows no settings, and must apply entries as earlier releases
+ * do. The admin socket does not show the operator's intent, because no other way leads into a salvaged
+ * store. A node that is behind may not know the token yet, so it must catch up first. */
+static int check_salvage_token(const struct request *request, struct problem *problem)
+{
+    if (request->knowledge != KNOWLEDGE_CURRENT) {
+        problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
+                    "this node cannot confirm with the leader that it knows the current tokens; "
+                    "nothing was done");
+        problem->is_undecided = true;
+        return HTTP_SERVICE_UNAVAILABLE;
+    }
+    const char *admitted = admitted_without_salvage(request->front);
+    if (!admitted)
+        return 0;
+    return problem_set(
+        problem, HTTP_CONFLICT,
+        "etcd's auth is disabled, so without this token, %s would get all rights. If "
+        "the cluster had tokens, create them first. If it had etcd's users, create "
+        "them and run etcdctl auth enable. To delete it anyway, add --yes in "
+        "conure-repl, or force=true to the query",
+        admitted);
+}
+
 int tokens_prepare_id(struct request *request, struct problem *problem)
 {
     const struct uri *uri = &request->uri;
     size_t prefix = strlen(request->route->path), length = uri->path_bytes - prefix;
     char id[LIMIT_NODE_ID_BYTES_MAX + 1];
     struct token_write *write = set_data(request);
+    bool is_forced = false;
     if (length < sizeof(id)) {
         memcpy(id, uri->path + prefix, length);
         id[length] = '\0';
-        if (!config_parse_node_id(id, write->token.id, NULL))
-            return 0;
     }
-    return problem_set(problem, HTTP_NOT_FOUND, "there is no token with this id");
+    if (length >= sizeof(id) || config_parse_node_id(id, write->token.id, NULL))
+        return problem_set(problem, HTTP_NOT_FOUND, "there is no token with this id");
+    int status = range_read_flag(uri, "force", &is_forced, problem);
+    if (status || is_forced || strcmp(write->token.id, TOKEN_SALVAGE_ID))
+        return status;
+    return check_salvage_token(request, problem);
 }

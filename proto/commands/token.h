@@ -34,6 +34,7 @@
 /* A token without a secret. A salvage adds it if credentials may be lost. While it exists,
  * etcd_trust_client_ca has no effect, because etcd's auth may have been enabled. */
 #define TOKEN_SALVAGE ((UINT64_C(1) << 62) - 1)
+#define TOKEN_SALVAGE_ID "salvage"
 
 enum token_right {
     TOKEN_READ = 1,

@@ -73,7 +73,7 @@ static const struct command table[] = {
     {"elect", "NAME -- COMMAND ...", "leader election: run a program on one of several machines",
      "--ttl --client", 2, REPL_WORDS_MAX, command_elect, false, true},
     {"token", "ACTION [ID]", "access tokens: create ID (--read, --write, ...), list, delete ID",
-     "--read --write --cluster --tokens --all --json", 1, 2, command_token, false, true,
+     "--read --write --cluster --tokens --all --yes --json", 1, 2, command_token, false, true,
      "create list delete", .subject = "administration"},
     {"backup", "FILE", "save a snapshot of the cluster to a file (-: standard output)", "--json", 1,
      1, command_backup, false},

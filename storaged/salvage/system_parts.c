@@ -5,8 +5,6 @@
 #include "storaged/store/system.h"
 #include "storaged/store/users.h"
 
-#define LOCKING_TOKEN "salvage"
-
 static const struct part {
     enum system_part bit;
     const char *kinds; /* the first bytes of its records */
@@ -110,7 +108,7 @@ static int add_locking_token(struct store *store)
 {
     struct system_key name = system_key_of('P', &(uint64_t){TOKEN_SALVAGE}, NULL);
     struct buffer value = {0};
-    token_encode(&value, &(struct token){.id = LOCKING_TOKEN});
+    token_encode(&value, &(struct token){.id = TOKEN_SALVAGE_ID});
     int code = replay_reserve(store, value.length);
     if (!code)
         code = system_put(store, system_bytes(&name), store_applied_index(store),
@@ -126,9 +124,11 @@ int system_parts_finish(struct store *store, const struct losses *losses, struct
             buffer_printf(report, "%s\n", part->text);
     if (!losses->must_lock || users_are_enabled(store))
         return 0;
-    buffer_printf(report, "Authentication may have been on, so the token \"" LOCKING_TOKEN
-                          "\" keeps out all clients without a token.\n"
-                          "With conure-repl --data-dir, create the tokens that you need, if any, "
-                          "and then delete that one.\n");
+    buffer_printf(report,
+                  "Authentication may have been on, so the token \"" TOKEN_SALVAGE_ID
+                  "\" keeps out all clients without a token. etcd's auth is disabled.\n"
+                  "With conure-repl --data-dir, create the tokens that you need. If etcd's auth "
+                  "was enabled, create its users and roles, and run etcdctl auth enable.\n"
+                  "Only then delete that token. See deploy/docs/security.md#after-a-salvage.\n");
     return add_locking_token(store);
 }

@@ -181,7 +181,7 @@ foreach name, cases : {'repair_store': ['Store'], 'repair_stores': ['SeveralStor
 endforeach
 test('divergence', find_program('damage/divergence.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: meson.project_build_root())
-foreach name, cases : {'remedies_alone': ['Alone'], 'remedies_cluster': ['Three']}
+foreach name, cases : {'remedies_alone': ['Alone'], 'remedies_credentials': ['LostCredentials'], 'remedies_cluster': ['Three']}
   test(name, find_program('damage/remedies.py'), suite: 'integration', timeout: 600, depends: binaries,
     args: [meson.project_build_root(), cases])
 endforeach

@@ -107,8 +107,11 @@ static int list(const struct invocation *invocation)
 
 static int delete (const struct invocation *invocation)
 {
-    struct client_request request = {
-        .method = "DELETE", .path = "/tokens/", .operand = invocation->words[2], .is_write = true};
+    struct client_request request = {.method = "DELETE",
+                                     .path = "/tokens/",
+                                     .operand = invocation->words[2],
+                                     .query = invocation->options->yes ? "?force=true" : NULL,
+                                     .is_write = true};
     int exit_code = request_run(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Executes the remedies of "What needs an operator" and "Salvage" in deploy/docs/damage.md.
+"""Executes the remedies of "What needs an operator" and "Salvage" in deploy/docs/damage.md, and
+"After a salvage" in security.md.
 
 usage: remedies.py BUILD [CASE...]
 """
@@ -20,7 +21,7 @@ import files
 from salvaged import Salvaged, fingerprint, values_in
 from support.lib.cluster import Cluster
 from support.lib.http_client import bearer, exchange, request
-from support.lib.node import Node, output_of
+from support.lib.node import Node, new_secret, output_of
 from support.lib.pki import Pki
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
@@ -42,11 +43,12 @@ def launch(node, *words):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
-def run_from_page(node, first_word, replacements={}):
-    script, = re.findall(rf"(?s)```sh\n({first_word} .*?)```", PAGE.read_text())
+def run_from_page(node, first_word, replacements={}, page=PAGE, **variables):
+    script, = re.findall(rf"(?s)```sh\n({first_word} .*?)```", page.read_text())
     for example, actual in replacements.items():
         script = script.replace(example, actual)
-    subprocess.run(["sh", "-ec", script], cwd=node.folder, env={"PATH": f"{BUILD}:{os.defpath}"}, check=True)
+    subprocess.run(["sh", "-ec", script], cwd=node.folder, env={"PATH": f"{BUILD}:{os.environ['PATH']}"} | variables,
+                   check=True)
 
 
 def move_aside(node):
@@ -307,38 +309,6 @@ class Alone(unittest.TestCase):
         node.start().ask("DELETE", f"/leases/{lease}")
         self.assertEqual(values_in(node.shell("export", "lease/")), {})
 
-    def check_lost_credentials(self):
-        node = self.node
-        rebuild_from_backup(node)
-        node.stop()
-        zero(node, "system")
-        result = salvage(node)
-        self.assertEqual((result.values, result.ranges), (VALUES, []))
-        self.assertEqual(request(node.start().http, "GET /kv/first")[0], 401)
-        self.assertNotEqual(request(node.etcd, "POST /v3/kv/range", body='{"key":"YQ=="}')[0], 200)
-
-    def test_lost_tokens_keep_authentication_on(self):
-        self.node.shell("token", "create", "old", "--all")
-        self.check_lost_credentials()
-        token = self.node.shell("token", "create", "new", "--all")
-        self.node.v3("auth/user/add", bearer(token), name="root", password="secret")
-        self.node.v3("auth/user/grant", bearer(token), user="root", role="root")
-        self.node.v3("auth/enable", bearer(token))
-        self.node.shell("token", "delete", "salvage")
-        self.assertEqual([request(self.node.http, "GET /kv/first", each)[0] for each in (None, token)], [401, 200])
-
-    def test_lost_users_keep_authentication_on(self):
-        self.node.v3("auth/user/add", name="root", password="secret")
-        self.node.v3("auth/user/grant", user="root", role="root")
-        self.node.v3("auth/enable")
-        self.check_lost_credentials()
-        self.node.stop()
-        node = self.enterContext(Node(BUILD, folder=self.node.folder, pki=Pki(self.node.folder, ["127.0.0.1"]),
-                                      etcd_trust_client_ca="true"))
-        self.assertRaises(OSError, node.v3, "kv/range", key=b"first")
-        node.shell("token", "delete", "salvage")
-        node.wait_until("the certificate is trusted", lambda: node.v3("kv/range", key=b"first"))
-
     def test_mistakes_create_no_data(self):
         node, target = self.node, Node(BUILD, name="target", folder=self.node.folder)
         node.shell("backup", node.folder / "backup")
@@ -353,6 +323,121 @@ class Alone(unittest.TestCase):
             self.assertIn("Move the directory away", launch(inside, "restore", "--salvage", node.data).stdout)
         self.assertEqual(fingerprint(node.data), before)
         self.assertIn("No key is lost", launch(target, "restore", "--salvage", files.store_of(node)).stdout)
+
+
+class LostCredentials(unittest.TestCase):
+    """The token `salvage` must keep the store closed until something else does, or the operator insists."""
+
+    def start(self, has_etcd=True):
+        self.node = self.enterContext(Node(BUILD, has_etcd=has_etcd))
+        fill(self.node)
+
+    def enable_auth(self, token=None):
+        self.node.v3("auth/user/add", bearer(token), name="root", password="secret")
+        self.node.v3("auth/user/grant", bearer(token), user="root", role="root")
+        self.node.v3("auth/enable", bearer(token))
+
+    def lose(self, text):
+        rebuild_from_backup(self.node)
+        self.node.stop()
+        self.assertTrue(files.flip_text(files.store_of(self.node), text))
+        result = salvage(self.node)
+        self.assertEqual((result.values, result.ranges), (VALUES, []))
+        self.assertRegex(result.report, "(?s)Authentication may have been on.*etcdctl auth enable")
+        self.assertEqual(self.node.start().shell("token", "list").splitlines()[-1], "salvage")
+        self.assertEqual(self.status_of(None), 401)
+        if self.node.etcd:
+            self.assertNotEqual(request(self.node.etcd, "POST /v3/kv/range", body='{"key":"YQ=="}')[0], 200)
+
+    def lose_only_users(self):
+        """Returns a token that remains. Its rights push the users to another page."""
+        self.start()
+        for name in "ab":
+            token = self.node.shell("token", "create", name, "--all", *(f"--read={c * 900}" for c in "xy"))
+        for i in range(60):
+            self.node.v3("auth/role/add", bearer(token), name=f"{i}".ljust(200, "."))
+        self.enable_auth(token)
+        self.lose(b"Uroot")
+        self.assertEqual(self.status_of(token), 200)
+        return token
+
+    def trust_certificates(self):
+        """The certificate of the test is that of alice."""
+        self.node.stop()
+        pki = Pki(self.node.folder, ["127.0.0.1"])
+        self.etcdctl = {"ETCDCTL_CACERT": pki.ca, "ETCDCTL_CERT": pki.cert, "ETCDCTL_KEY": pki.key}
+        pki.cert, pki.key = pki.issue_client("alice")
+        self.node = self.enterContext(Node(BUILD, folder=self.node.folder, pki=pki))
+        self.assertRaises(OSError, self.node.v3, "kv/range", key=b"first")
+
+    def status_of(self, token, target="GET /kv/first"):
+        return request(self.node.http, target, token, context=self.node.context)[0]
+
+    def check_refusal(self, text):
+        done = subprocess.run([f"{BUILD}/conure-repl", f"--data-dir={self.node.data}", "token", "delete", "salvage"],
+                              capture_output=True, text=True)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertRegex(done.stderr, f"{text}.*auth enable.*--yes")
+        self.assertIn("salvage", self.node.shell("token", "list"))
+
+    def test_last_token_is_deleted_only_on_demand(self):
+        self.start(has_etcd=False)
+        self.node.shell("token", "create", "forgotten", "--all")
+        self.lose(b"forgotten")
+        self.check_refusal("clients without a token")
+        for path, status in ("salvage?force=false", 409), ("salvag%65", 404), ("salvage?force=maybe", 400):
+            self.assertEqual(request(self.node.admin_socket, f"DELETE /tokens/{path}")[0], status)
+        self.node.shell("token", "delete", "salvage", "--yes")
+        self.assertEqual(self.status_of(None), 200)
+
+    def test_new_token_replaces_it(self):
+        self.start()
+        self.node.shell("token", "create", "forgotten", "--all")
+        self.lose(b"forgotten")
+        token = self.node.shell("token", "create", "new", "--all")
+        self.node.shell("token", "delete", "salvage")
+        self.assertEqual([self.status_of(None), self.status_of(token)], [401, 200])
+
+    def test_initial_token_replaces_it(self):
+        self.start()
+        self.enable_auth()
+        self.lose(b"Uroot")
+        self.node.stop()
+        file = self.node.settings["initial_token_file"] = new_secret(BUILD, "token", self.node.folder / "initial")
+        self.node.start().shell("token", "delete", "salvage")
+        wait_for("the initial token", lambda: self.status_of(file.read_text().strip()) == 200)
+        self.assertEqual(self.status_of(None), 401)
+
+    def test_remaining_token_does_not_keep_out_certificates(self):
+        token = self.lose_only_users()
+        self.trust_certificates()
+        self.check_refusal("etcd_trust_client_ca")
+        self.assertEqual(self.status_of(token, "DELETE /tokens/salvage"), 409)  # as the console does
+        self.node.v3("auth/disable", bearer(token))
+        self.assertRaises(OSError, self.node.v3, "auth/user/delete", bearer(token), name="salvage")
+        self.assertRaises(OSError, self.node.v3, "kv/range", key=b"first")
+        self.assertEqual(self.status_of(token, "DELETE /tokens/salvage?force=true"), 200)
+        self.node.wait_until("the certificate is trusted", lambda: self.node.v3("kv/range", key=b"first"))
+
+    @unittest.skipUnless(shutil.which("etcdctl"), "etcdctl is not on the PATH")
+    def test_commands_of_the_page_limit_a_certificate_again(self):
+        self.start()
+        self.enable_auth()
+        self.lose(b"Uroot")
+        self.trust_certificates()
+        node = self.node
+        patient = f"etcdctl --endpoints={node.etcd_url} --dial-timeout={PATIENCE_S}s --command-timeout={PATIENCE_S}s"
+        run_from_page(node, "export", {"/var/lib/conuredb": str(node.data), "etcdctl": patient},
+                      PAGE.with_name("security.md"), **self.etcdctl)
+        self.assertEqual(node.shell("token", "list"), "")
+        node.wait_until("alice may read her keys", lambda: node.v3("kv/range", key=b"app/1"))
+        self.assertRaisesRegex(OSError, "403", node.v3, "kv/range", key=b"first")
+
+    def test_token_of_an_operator_may_have_that_name(self):
+        self.start()
+        self.node.shell("token", "create", "salvage", "--all")
+        self.node.shell("token", "delete", "salvage")
+        self.assertEqual(self.status_of(None), 200)
 
 
 class Three(unittest.TestCase):

@@ -373,6 +373,18 @@ START_TEST(test_access_unconfirmed_tokens_are_not_counted)
 }
 END_TEST
 
+/* The node knows no such token, but it may be behind. */
+START_TEST(test_access_salvage_token_is_not_deleted_unconfirmed)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.refresh_status = PROTO_STATUS_UNAVAILABLE;
+    struct fixture_answer answer = fixture_do(&fixture, "DELETE /tokens/salvage", "", NULL);
+    ck_assert_msg(answer.status == 503 && strstr(answer.text, "current tokens"), "%s", answer.text);
+    fixture_answer_free(&answer);
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_access_attempts_are_counted_for_each_network)
 {
     static struct attempts attempts;
@@ -528,6 +540,7 @@ UNIT_MAIN("access", test_access_every_right_for_every_route,
           test_access_nodes_wait_for_the_cluster_key, test_access_too_many_wrong_tokens,
           test_access_unconfirmed_tokens_are_not_counted,
           test_access_unconfirmed_denial_names_its_cause,
+          test_access_salvage_token_is_not_deleted_unconfirmed,
           test_access_attempts_are_counted_for_each_network, test_access_changes_apply_immediately,
           test_access_proxied_requests_are_not_local, test_access_writes_carry_the_token,
           test_access_key_check_is_never_omitted, test_access_refusal_by_storaged,
