@@ -258,8 +258,7 @@ void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier 
 
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index)
 {
-    (void)from;
-    health_on_diverged(&raftd->health, index);
+    health_on_diverged(&raftd->health, from, index);
 }
 
 /* ---- feed ---- */
@@ -272,6 +271,11 @@ void events_on_storaged(struct raftd *raftd)
 void events_on_applied(struct raftd *raftd, const struct peer_state *state)
 {
     health_on_applied(&raftd->health, state);
+}
+
+void events_on_store_replaced(struct raftd *raftd)
+{
+    health_on_replaced(&raftd->health);
 }
 
 bool events_is_current(struct raftd *raftd)

@@ -217,6 +217,8 @@ static int storaged_on_store_status(struct storaged *storaged, struct bus_reques
     int code = status_request_decode(&request->body, &wanted);
     if (code)
         return code;
+    if (request->peer == PROTO_ROLE_RAFTD && storaged->archive) /* it asks after each verdict */
+        archive_check_verdict(storaged->archive);
     if (request->peer == PROTO_ROLE_RAFTD && install_is_ending(storaged->install)) {
         storaged->must_report_status = true;
         storaged->status_route = request->route;

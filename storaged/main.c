@@ -9,6 +9,7 @@
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "common/process/sandbox.h"
+#include "proto/contracts/differs_file.h"
 #include "storaged/archive/tool.h"
 #include "storaged/dispatch.h"
 #include "storaged/new_cluster.h"
@@ -26,6 +27,7 @@
 
 static const char *check_path, *dump_path, *load_path, *stat_path, *restore_path, *position;
 static const char *moment, *moments_path, *is_survey, *follows, *import_path, *salvage_path;
+static const char *is_forced;
 static const struct config_flag flags[] = {
     {"check", "FILE",
      "check every page of FILE, a conure.db or a backup, and print findings; exits with 0 if there "
@@ -54,6 +56,9 @@ static const struct config_flag flags[] = {
      "create the store in data_dir from the damaged FILE and the entries on stdin; used by "
      "conure-launch restore --salvage",
      &salvage_path},
+    {"force", NULL,
+     "with --restore or --salvage: accept the data of a member that has differed from a quorum",
+     &is_forced},
     {"moments", "DIR", "list the recovery points of the continuous backup in DIR", &moments_path},
     {"begin-cluster", "INDEX:TERM",
      "bootstrap a new cluster from the store; used by conure-launch restore and recover",
@@ -138,6 +143,7 @@ static int run_check(const char *path, struct error *error)
 
 static int run_dump(const char *path, struct error *error)
 {
+    (void)differs_file_check(path, true, error);
     return tools_dump(path, stdout, error);
 }
 
@@ -320,9 +326,9 @@ int main(int argc, char **argv)
     if (stat_path)
         return run_tool("stat", stat_path, run_stat);
     if (restore_path)
-        return new_cluster_restore(&config, restore_path, moment);
+        return new_cluster_restore(&config, restore_path, moment, is_forced != NULL);
     if (salvage_path)
-        return new_cluster_salvage(&config, salvage_path);
+        return new_cluster_salvage(&config, salvage_path, is_forced != NULL);
     if (moments_path)
         return run_moments();
     if (is_survey)

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/config/moment.h"
 #include "common/datadir.h"
+#include "proto/contracts/differs_file.h"
 #include "storaged/archive/tool.h"
 #include "storaged/offline/follow.h"
 #include "storaged/offline/replay.h"
@@ -67,16 +68,16 @@ static void describe(const struct restored *restored, char line[LINE_BYTES])
 }
 
 /* Creates the store and the line about it. */
-static int create_store(const char *source, const char *at, char line[LINE_BYTES],
+static int create_store(const char *source, const char *at, bool is_forced, char line[LINE_BYTES],
                         struct error *error)
 {
     struct restored restored = {0};
     int code;
     if (is_directory(source))
-        code = archive_tool_restore(source, at, DATADIR_TREE_PATH, &restored, error);
+        code = archive_tool_restore(source, at, is_forced, DATADIR_TREE_PATH, &restored, error);
     else if (at)
         code = error_set(error, -EINVAL, "--at needs the directory of a continuous backup");
-    else
+    else if (!(code = differs_file_check(source, is_forced, error)))
         code = restore_file(source, DATADIR_TREE_PATH, &restored, error);
     describe(&restored, line);
     return code;
@@ -89,7 +90,8 @@ static void on_source_lost(const char *line)
     _exit(EXIT_CODE_FAILURE);
 }
 
-int new_cluster_restore(const struct config *config, const char *source, const char *at)
+int new_cluster_restore(const struct config *config, const char *source, const char *at,
+                        bool is_forced)
 {
     char line[LINE_BYTES];
     struct error error = {""};
@@ -101,7 +103,7 @@ int new_cluster_restore(const struct config *config, const char *source, const c
     if (code)
         return fail("", code, &error);
     pager_guard_maps(on_source_lost);
-    code = create_store(path, at, line, &error);
+    code = create_store(path, at, is_forced, line, &error);
     const char *subject = at || is_directory(path) ? "" : source; /* otherwise, the line names it */
     free(path);
     if (code)
@@ -121,11 +123,13 @@ static int conclude(const char *source, int code, const struct restored *restore
     return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }
 
-int new_cluster_salvage(const struct config *config, const char *source)
+int new_cluster_salvage(const struct config *config, const char *source, bool is_forced)
 {
     struct error error = {""};
     struct restored restored = {0};
     int code = enter(config, &error);
+    if (!code)
+        code = differs_file_check(source, is_forced, &error);
     if (!code)
         code = salvage_store(config, source, stdin, &restored, &error);
     return conclude(source, code, &restored, &error);

@@ -7,10 +7,11 @@
 /* Creates the store in the data directory from `source`, which is a file (restore.h) or the directory of
  * a continuous backup. `at` is the wanted moment (moment.h), or NULL for the latest one. Prints a line with its
  * index, term and number of keys. Returns the exit code. */
-int new_cluster_restore(const struct config *config, const char *source, const char *at);
+int new_cluster_restore(const struct config *config, const char *source, const char *at,
+                        bool is_forced);
 
 /* The same from a damaged conure.db, whose path is absolute, and the entries on standard input (salvage.h). */
-int new_cluster_salvage(const struct config *config, const char *source);
+int new_cluster_salvage(const struct config *config, const char *source, bool is_forced);
 
 /* Prints the same line or the same refusals for a snapshot of etcd, but needs no data directory. */
 int new_cluster_check_import(const char *source);

@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "common/text.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/founder.h"
@@ -18,6 +19,7 @@
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"
 #include "deploy/admin/node/staging.h"
+#include "proto/contracts/differs_file.h"
 #include "proto/contracts/revisions.h"
 
 #include <errno.h>
@@ -29,7 +31,9 @@
 static const char *is_confirmed, *is_forced;
 static const struct config_flag flags[] = {
     {"yes", NULL, "do not ask before the cluster is created", &is_confirmed},
-    {"force", NULL, "create and serve the new cluster even if the other members have a quorum",
+    {"force", NULL,
+     "create and serve the new cluster even if the other members have a quorum, or the data of "
+     "this node has differed from a quorum",
      &is_forced},
     {NULL},
 };
@@ -162,6 +166,8 @@ static int carry_out(const struct config *config, const struct findings *finding
         code = offline_run(steps[i], NULL);
     if (is_forced)
         (void)unlink(DATADIR_FOUNDING_PATH);
+    if (!code && !file_unlink("recover.differs", DATADIR_DIFFERS_PATH))
+        (void)file_sync_name("recover.differs", DATADIR_DIFFERS_PATH);
     if (!code)
         printf("Done. The new cluster continues at revision %llu. Start this node, then add the "
                "others.\n",
@@ -261,6 +267,8 @@ int recover_run(const struct config *config, int words_count, char **words)
     print_findings(config, &findings);
     (void)fflush(stdout);
     code = is_forced || is_copy(config) ? 0 : check_others(config, &findings, directory_fd, &error);
+    if (!code)
+        code = differs_file_check(DATADIR_TREE_PATH, is_forced != NULL, &error);
     if (code)
         return fail_with(code, &error);
     print_losses(config, &findings);

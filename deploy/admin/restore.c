@@ -40,7 +40,9 @@ static const struct config_flag flags[] = {
      "succeed without a change unless this node would otherwise create an empty cluster; for a "
      "command that runs before every start of every node",
      &if_new},
-    {"force", NULL, "create and serve the new cluster even if a seed belongs to another one",
+    {"force", NULL,
+     "create and serve the new cluster even if a seed belongs to another one, or the data is that "
+     "of a member that has differed from a quorum",
      &is_forced},
     {"follow", "ENDPOINTS",
      "instead of a file: copy the running etcd at these URLs, follow its changes, and take over "
@@ -90,6 +92,11 @@ struct restored {
 static int create_store(struct program task, struct restored *restored)
 {
     char output[OFFLINE_OUTPUT_BYTES];
+    const char **word = &task.words[OFFLINE_WORDS];
+    if (is_forced)
+        *word++ = "--force";
+    word[0] = moment ? "--at" : NULL;
+    word[1] = moment;
     int code = offline_run(task, output);
     if (code)
         return code;
@@ -133,8 +140,6 @@ static int check_log(const struct config *config, const char *path, unsigned lon
 static int read_backup(const struct config *config, const char *path, struct restored *restored)
 {
     struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--restore", path);
-    task.words[OFFLINE_WORDS] = moment ? "--at" : NULL;
-    task.words[OFFLINE_WORDS + 1] = moment;
     int code = create_store(task, restored);
     return code ? code : check_log(config, path, restored->index);
 }

@@ -142,7 +142,7 @@ groups:
         expr: conure_raft_state_hash_mismatch_index > 0
         labels: {severity: critical}
         annotations:
-          summary: 'the data of {{ $labels.instance }} differs from that of other members'
+          summary: 'the data of {{ $labels.instance }} differs from that of other members: do not restore or recover from it'
           section: Replace a machine or a disk
           runbook: deploy/docs/damage.md#members-with-different-data
 

@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "raftd/core/quorum.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define REPORTS_PER_LINE (60000 / HEALTH_REPORT_MS) /* in the log, of a member that differs */
@@ -92,22 +93,38 @@ void health_on_report(struct health *health, uint64_t from, const struct peer_st
                 loop_now_ms(health->loop));
     measure_others(health);
     const struct report *report = reports_of(&health->reports, from);
-    if (!report->differs)
+    if (!report->verdict_index)
         return;
     const struct raft_server *server =
         membership_server(consensus_membership(health->consensus), from);
     if (health->differences++ % REPORTS_PER_LINE == 0 && server)
         logger_error("state_differs", "node_id=%s index=%llu", server->id,
                      (unsigned long long)report->verdict_index);
-    peers_send_diverged(health->peers, from, report->verdict_index);
+    if (!reports_admits(state))
+        peers_send_diverged(health->peers, from, report->verdict_index);
 }
 
 /* ---- the state of this member ---- */
 
-void health_on_diverged(struct health *health, uint64_t index)
+/* The sender keeps even an outdated verdict until this node has admitted it. */
+void health_on_diverged(struct health *health, uint64_t from, uint64_t index)
 {
-    reports_add_verdict(&health->reports, consensus_membership(health->consensus), self_of(health),
-                        index);
+    if (peers_version(health->peers, from) < HEALTH_VERDICTS_SINCE)
+        return;
+    if (index <= health->replaced_index)
+        peers_send_state(health->peers, from,
+                         &(struct peer_state){.conditions = IS(state_differs)});
+    else
+        reports_add_verdict(&health->reports, consensus_membership(health->consensus),
+                            self_of(health), index);
+}
+
+void health_on_replaced(struct health *health)
+{
+    reports_forget(&health->reports, self_of(health));
+    health->replaced_index = MAX(health->own.applied_index, feed_applied_index(health->feed));
+    health->own.applied_index = health->own.mark_index = 0;
+    health->differs = false;
 }
 
 /* Busy members never report at the same applied index. So each also reports the index with the most
@@ -146,7 +163,8 @@ void health_on_cluster_left(struct health *health)
 {
     memset(&health->reports, 0, sizeof(health->reports));
     health->own.applied_index = health->own.mark_index = health->lost_index = 0;
-    health->has_differed = false;
+    health->replaced_index = 0;
+    health->differs = false;
 }
 
 uint64_t health_mismatch_index(const struct health *health)
@@ -163,7 +181,7 @@ uint64_t health_mismatch_index(const struct health *health)
 
 void health_open(struct health *health)
 {
-    health->has_differed = file_is_present(DATADIR_DIFFERS_PATH);
+    health->differs = health->is_marked = file_is_present(DATADIR_DIFFERS_PATH);
 }
 
 /* An operator decides a dispute by stopping the wrong member. */
@@ -171,19 +189,17 @@ static uint32_t check_state(const struct health *health, const struct report *ow
 {
     if (health->lost_index)
         return IS(data_lost);
-    if (own->verdict_index ? own->differs : health->has_differed)
+    if (health->differs)
         return IS(state_differs);
     if (!own->dispute_index)
         return 0;
     const struct report *opponent = reports_of(&health->reports, own->opponent);
-    bool is_decided = opponent->differs || (opponent->state.conditions & IS(state_differs));
-    return condition_if(!is_decided &&
+    return condition_if(!opponent->differs &&
                             loop_now_ms(health->loop) <= opponent->arrived_ms + HEALTH_DISPUTE_MS,
                         IS(state_disputed));
 }
 
-/* If the file cannot be written, the verdict only ends with this process. */
-static void record_state(const struct health *health, uint32_t changed)
+static void log_state(const struct health *health, uint32_t changed)
 {
     const struct condition *found = conditions_first(health->own.conditions & MISMATCH);
     if (found)
@@ -191,10 +207,28 @@ static void record_state(const struct health *health, uint32_t changed)
                      (unsigned long long)health_mismatch_index(health), found->code, found->text);
     else if ((changed & IS(state_differs)) && !health->lost_index)
         logger_info("state_agrees", "%s", "");
-    if (health->own.conditions & IS(state_differs))
-        (void)file_replace("raft.differs", DATADIR_DIFFERS_PATH, "", 0);
-    else
-        (void)file_unlink("raft.differs", DATADIR_DIFFERS_PATH);
+}
+
+static int remove_mark(void)
+{
+    int code = file_unlink("raft.differs", DATADIR_DIFFERS_PATH);
+    return code && code != -ENOENT ? code : file_sync_name("raft.differs", DATADIR_DIFFERS_PATH);
+}
+
+/* The mark is removed after the new store is durable, so a crash between the two keeps the verdict. */
+static void update_mark(struct health *health)
+{
+    uint64_t now_ms = loop_now_ms(health->loop);
+    if (health->is_marked == health->differs || now_ms < health->mark_after_ms)
+        return;
+    int code =
+        health->differs ? file_replace("raft.differs", DATADIR_DIFFERS_PATH, "", 0) : remove_mark();
+    if (!code) {
+        health->is_marked = health->differs;
+        return;
+    }
+    logger_error("verdict_not_stored", "reason=\"" DATADIR_DIFFERS_PATH ": %s\"", strerror(-code));
+    health->mark_after_ms = now_ms + HEALTH_MARK_RETRY_MS;
 }
 
 static uint32_t check_storaged(const struct health *health)
@@ -249,6 +283,8 @@ static void report(struct health *health)
 void health_flush(struct health *health, uint32_t found, bool has_caught_up)
 {
     const struct report *own = reports_of(&health->reports, self_of(health));
+    health->differs = health->differs || own->differs;
+    update_mark(health);
     found |= check_state(health, own) | check_storaged(health) |
              check_pace(health, found & IS(disk_full), has_caught_up) |
              condition_if(!consensus_has_leader(health->consensus), IS(no_leader));
@@ -259,7 +295,7 @@ void health_flush(struct health *health, uint32_t found, bool has_caught_up)
     health->own.conditions = found;
     health->others = judge_others(health);
     if (changed & MISMATCH)
-        record_state(health, changed);
+        log_state(health, changed);
     /* A node that is left alone is its own quorum. */
     bool must_report = health->others != OTHERS_NONE || health->newest_index || (found & MISMATCH);
     if (must_report && (changed || !loop_timer_is_set(&health->timer)))

@@ -15,6 +15,9 @@
 #define HEALTH_REPORT_MS_MAX (4 * (uint64_t)HEALTH_REPORT_MS)
 /* A dispute is shown if no third member decides it for so long, and ends if the opponent is as long silent. */
 #define HEALTH_DISPUTE_MS 5000u
+#define HEALTH_MARK_RETRY_MS 5000u
+/* Earlier releases let members that differ outvote others, and repeat a verdict that has ended. */
+#define HEALTH_VERDICTS_SINCE 11u
 
 /* The caller sets the first five members, and all others to zero. */
 struct health {
@@ -33,11 +36,14 @@ struct health {
     struct pace pace;
     uint64_t quorum_sync_ms, newest_index; /* as in struct pace_facts */
     uint64_t lost_index;                   /* of the entry that the leader contradicts */
-    bool has_differed;                     /* at the start, according to DATADIR_DIFFERS_PATH */
+    bool differs;                          /* the verdict on this node */
+    bool is_marked;                        /* DATADIR_DIFFERS_PATH exists */
+    uint64_t mark_after_ms;                /* the next attempt to change that */
+    uint64_t replaced_index;               /* verdicts up to here are about a former store */
     struct loop_timer timer;               /* not set: a report is due */
 };
 
-/* Recalls the verdict on this node, because the quorum that has found it may be incomplete now. */
+/* Recalls the verdict on this node (proto/contracts/differs_file.h). */
 void health_open(struct health *health);
 /* Call at turn end, with the conditions that other modules have found. */
 void health_flush(struct health *health, uint32_t found, bool has_caught_up);
@@ -46,7 +52,9 @@ void health_flush(struct health *health, uint32_t found, bool has_caught_up);
 void health_on_applied(struct health *health, const struct peer_state *state);
 void health_on_report(struct health *health, uint64_t from, const struct peer_state *state);
 /* Another member has found that the state of this one differs. */
-void health_on_diverged(struct health *health, uint64_t index);
+void health_on_diverged(struct health *health, uint64_t from, uint64_t index);
+/* A snapshot has replaced the store, with its history. Only this ends a verdict while the node runs. */
+void health_on_replaced(struct health *health);
 /* The leader has another entry where this node has a committed one, so a quorum has lost data. */
 void health_on_contradiction(struct health *health, uint64_t index, uint64_t own_term,
                              uint64_t leader_term);

@@ -1,8 +1,10 @@
 #include "raftd/health/reports.h"
 
+#include "proto/status/conditions.h"
 #include "raftd/core/quorum.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 const struct report *reports_of(const struct reports *reports, uint64_t member)
 {
@@ -41,7 +43,7 @@ static struct report_hash *hash_at(struct report *row, uint64_t index)
 struct ballot {
     struct report *row;
     const uint8_t *hash;
-    bool is_voter;
+    bool is_witness;
 };
 
 static bool agree(const struct ballot *one, const struct ballot *other)
@@ -55,7 +57,7 @@ static const struct ballot *find_majority(const struct ballot *ballots, uint32_t
     for (uint32_t i = 0; i < count; i++) {
         uint32_t votes = 0;
         for (uint32_t j = 0; j < count; j++)
-            votes += ballots[j].is_voter && agree(&ballots[i], &ballots[j]);
+            votes += ballots[j].is_witness && agree(&ballots[i], &ballots[j]);
         if (votes >= quorum)
             return &ballots[i];
     }
@@ -83,8 +85,9 @@ static void note_dispute(const struct ballot *own, const struct ballot *ballots,
 
 static void set_verdict(struct report *row, uint64_t index, bool differs)
 {
-    row->verdict_index = index;
-    row->differs = differs;
+    uint64_t *latest = differs ? &row->verdict_index : &row->agreed_index;
+    *latest = MAX(*latest, index);
+    row->differs = row->differs || differs;
     if (index >= row->dispute_index)
         row->dispute_index = 0;
 }
@@ -99,16 +102,15 @@ static void judge(struct reports *reports, const struct membership *members, uin
         const struct report_hash *known = hash_at(row, index);
         voters += members->servers[i].voter;
         if (known)
-            ballots[count++] = (struct ballot){row, known->hash, members->servers[i].voter};
+            ballots[count++] =
+                (struct ballot){row, known->hash, members->servers[i].voter && !row->differs};
     }
     const struct ballot *right = voters ? find_majority(ballots, count, quorum_of(voters)) : NULL;
     for (uint32_t i = 0; i < count; i++) {
         struct report *row = ballots[i].row;
-        if (index < row->verdict_index)
-            continue;
         if (right)
             set_verdict(row, index, !agree(&ballots[i], right));
-        else
+        else if (index >= row->agreed_index)
             note_dispute(&ballots[i], ballots, count, index, now_ms);
     }
 }
@@ -125,12 +127,28 @@ static void remember(struct report *row, uint64_t index, const uint8_t *hash)
     memcpy(known->hash, hash, sizeof(known->hash));
 }
 
+/* data_lost hides state_differs. */
+bool reports_admits(const struct peer_state *state)
+{
+    return state->conditions & (IS(state_differs) | IS(data_lost));
+}
+
+void reports_forget(struct reports *reports, uint64_t member)
+{
+    for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++)
+        if (reports->rows[i].member == member)
+            reports->rows[i] = (struct report){.member = member};
+}
+
 void reports_add(struct reports *reports, const struct membership *members, uint64_t member,
                  const struct peer_state *state, uint64_t now_ms)
 {
     if (!membership_server(members, member))
         return;
     struct report *row = row_of(reports, members, member);
+    if (reports_admits(&row->state) && !reports_admits(state))
+        reports_forget(reports, member);
+    row->differs = row->differs || (state->conditions & IS(state_differs));
     row->arrived_ms = now_ms;
     row->state = *state;
     if (state->mark_index) {
@@ -146,6 +164,6 @@ void reports_add(struct reports *reports, const struct membership *members, uint
 void reports_add_verdict(struct reports *reports, const struct membership *members, uint64_t member,
                          uint64_t index)
 {
-    if (membership_server(members, member) && index > reports_of(reports, member)->verdict_index)
+    if (membership_server(members, member))
         set_verdict(row_of(reports, members, member), index, true);
 }

@@ -2,7 +2,11 @@
  *
  * A report has the state hash at two indexes. Hashes can only be compared at the same index, so the table
  * keeps the recent ones. If a quorum of voters shares a hash at an index, that one is right, even against
- * the leader. A verdict on a member stands until there is another one at the same or a later index. */
+ * the leader. A member that differs is no witness, neither for others nor for itself.
+ *
+ * A later agreement ends no verdict: a client may have overwritten the wrong value, which stays in the
+ * history. Only the member knows whether its data was replaced. So a verdict stands until the member has
+ * reported it as a condition, and then no longer does. */
 #pragma once
 
 #include "proto/raft/peer.h"
@@ -21,9 +25,10 @@ struct report {
     } hashes[REPORTS_HASHES_MAX];
     unsigned hashes_next;
 
-    uint64_t verdict_index; /* 0: there was none */
-    bool differs;           /* from a quorum, at that index */
-    /* The first disagreement after the verdict on which no quorum has decided; the index is 0 without one. */
+    bool differs;           /* from a quorum, as this node has found or the member has reported */
+    uint64_t verdict_index; /* the latest at which this node has found that; 0: none */
+    uint64_t agreed_index;  /* the latest at which it had the hash of a quorum */
+    /* The first disagreement after that index on which no quorum has decided; the index is 0 without one. */
     uint64_t dispute_index, dispute_ms;
     uint64_t opponent; /* the member with which it has last disagreed */
 };
@@ -36,8 +41,12 @@ struct reports {
 /* Ignores a node that is not in `members`. */
 void reports_add(struct reports *reports, const struct membership *members, uint64_t member,
                  const struct peer_state *state, uint64_t now_ms);
-/* Takes over the verdict of another member, unless there is one that is as new. */
+/* Takes over the verdict of another member. */
 void reports_add_verdict(struct reports *reports, const struct membership *members, uint64_t member,
                          uint64_t index);
+/* The member has other data than in its reports so far. */
+void reports_forget(struct reports *reports, uint64_t member);
+/* Whether the report shows that its sender knows of a verdict on it. */
+bool reports_admits(const struct peer_state *state);
 /* Zeros if the member has not reported yet. */
 const struct report *reports_of(const struct reports *reports, uint64_t member);

@@ -659,6 +659,7 @@ void feed_hold(struct feed *feed, bool is_held)
 void feed_on_installed(struct feed *feed)
 {
     feed->damage.text[0] = '\0';
+    events_on_store_replaced(feed->options.raftd);
 }
 
 uint64_t feed_applied_index(const struct feed *feed)

@@ -49,6 +49,8 @@ struct feed_options {
 
 /* An answer of storaged, with the hash of its state. */
 void events_on_applied(struct raftd *raftd, const struct peer_state *state);
+/* A snapshot has replaced the store. */
+void events_on_store_replaced(struct raftd *raftd);
 /* storaged has greeted. */
 void events_on_storaged(struct raftd *raftd);
 /* Whether this node has caught up with a leader, and does not wait for a snapshot. */

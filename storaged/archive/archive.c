@@ -2,6 +2,8 @@
 
 #include "common/buffer.h"
 #include "common/clock.h"
+#include "common/datadir.h"
+#include "common/file.h"
 #include "common/logger.h"
 #include "proto/contracts/revisions.h"
 #include "proto/message.h"
@@ -423,6 +425,14 @@ void archive_on_installed(struct archive *archive)
     archive_continue(archive);
 }
 
+void archive_check_verdict(struct archive *archive)
+{
+    if (!archive->is_open || !file_is_present(DATADIR_DIFFERS_PATH))
+        return;
+    archive->is_open = false;
+    archive_continue(archive);
+}
+
 void archive_fill_status(const struct archive *archive, struct archive_status *status)
 {
     const char *reason = archive->is_failing ? archive->failure.text
@@ -462,7 +472,8 @@ void archive_free(struct archive *archive)
     archive->is_finishing = true;
     if (archive->options.writer)
         archive_writer_hurry(archive->options.writer);
-    end_view(archive);             /* the next start begins another base copy */
+    end_view(archive); /* the next start begins another base copy */
+    archive_check_verdict(archive);
     worker_drain(archive->worker); /* each step that ends begins the next one */
     /* The volume may be back. If the writer has died, only the second attempt has a new one. */
     for (int i = 0; i < 2 && (archive->pending.length || archive->step.entries.length); i++) {

@@ -7,7 +7,9 @@
  * base copy begins as soon as the disk accepts data.
  *
  * When the log has become larger than the base copy, a new one is written. The oldest ones are then
- * deleted with their log, so that the size of the folder is limited, but always two remain. */
+ * deleted with their log, so that the size of the folder is limited, but always two remain.
+ *
+ * While the state of the node differs from that of a quorum, every step fails (archive_disk_mark). */
 #pragma once
 
 #include "common/worker.h"
@@ -48,6 +50,8 @@ void archive_on_turn_end(struct archive *archive);
 void archive_on_idle(struct archive *archive);
 /* Writes the entries without waiting for more. */
 void archive_flush(struct archive *archive);
+/* Each step looks for the verdict on the node. This call does it for an idle one, which has no steps. */
+void archive_check_verdict(struct archive *archive);
 void archive_fill_status(const struct archive *archive, struct archive_status *status);
 /* The store has been replaced by that of another node. */
 void archive_on_installed(struct archive *archive);

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/file.h"
+#include "proto/contracts/differs_file.h"
 #include "proto/raft/snapshot.h"
 #include "storaged/archive/log.h"
 #include "storaged/store/view_chunks.h"
@@ -23,8 +24,9 @@
 /* ---- the folder ---- */
 
 /* For example node1-20261201-140320: when the node began this backup. */
-static int create_folder(struct archive_disk *disk, char name[NAME_BYTES_MAX])
+static int create_folder(struct archive_disk *disk)
 {
+    char name[NAME_BYTES_MAX];
     for (unsigned i = 0; i < NAME_TRIES; i++) {
         time_t seconds = (time_t)(clock_wall_ms() / 1000) + i;
         char time_text[32];
@@ -41,16 +43,14 @@ static int create_folder(struct archive_disk *disk, char name[NAME_BYTES_MAX])
     return -EEXIST;
 }
 
-static int find_folder(struct archive_disk *disk)
+static bool find_folder(struct archive_disk *disk)
 {
     char name[NAME_BYTES_MAX] = "";
     size_t length = 0;
     int code = file_read_whole("archive.name", ARCHIVE_NAME_PATH, name, sizeof(name) - 1, &length);
     name[code ? 0 : length] = '\0';
     snprintf(disk->folder, sizeof(disk->folder), "%s/%s", disk->backup_dir, name);
-    if (name[0] && !strchr(name, '/') && access(disk->folder, F_OK) == 0)
-        return 0;
-    return create_folder(disk, name);
+    return name[0] && !strchr(name, '/') && access(disk->folder, F_OK) == 0;
 }
 
 static int lock_folder(struct archive_disk *disk)
@@ -118,7 +118,9 @@ static int continue_files(struct archive_disk *disk)
 int archive_disk_open(struct archive_disk *disk, struct error *error)
 {
     archive_disk_close(disk);
-    int code = access(disk->backup_dir, F_OK) < 0 ? -errno : find_folder(disk);
+    int code = access(disk->backup_dir, F_OK) < 0 ? -errno : 0;
+    if (!code && (!find_folder(disk) || differs_file_marks(disk->folder)))
+        code = create_folder(disk);
     if (code)
         return error_explain(
             error, error_set_errno(error, code, "cannot use backup_dir %s", disk->backup_dir),
@@ -167,6 +169,19 @@ void archive_disk_close(struct archive_disk *disk)
     disk->lock_fd = 0;
     disk->last_index = disk->log_bytes = disk->mark_at = disk->known_index = 0;
     disk->has_base = false;
+}
+
+int archive_disk_mark(struct archive_disk *disk, struct error *error)
+{
+    char path[sizeof(disk->folder) + sizeof("/" DIFFERS_FILE_NAME)];
+    archive_disk_close(disk);
+    if (find_folder(disk) && !differs_file_marks(disk->folder)) {
+        snprintf(path, sizeof(path), "%s/" DIFFERS_FILE_NAME, disk->folder);
+        int code = file_replace("archive.differs", path, "", 0);
+        if (code)
+            return error_set_errno(error, code, DIFFERS_FILE_TEXT "; cannot write %s", path);
+    }
+    return error_set(error, -ECANCELED, DIFFERS_FILE_TEXT);
 }
 
 int archive_disk_forget(void)

@@ -40,6 +40,9 @@ int archive_disk_open(struct archive_disk *disk, struct error *error);
  * somebody has deleted the current files. */
 int archive_disk_check_folder(const struct archive_disk *disk);
 void archive_disk_close(struct archive_disk *disk);
+/* The state of the node differs (proto/contracts/differs_file.h): closes and marks its folder, which is
+ * never continued. Always fails, with the reason. */
+int archive_disk_mark(struct archive_disk *disk, struct error *error);
 /* The next archive_disk_open creates a new folder. */
 int archive_disk_forget(void);
 

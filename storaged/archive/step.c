@@ -1,5 +1,6 @@
 #include "storaged/archive/step.h"
 
+#include "common/datadir.h"
 #include "common/file.h"
 
 static int run_entries(struct archive_step *step, struct archive_disk *disk)
@@ -30,6 +31,8 @@ static int run_base(struct archive_step *step, struct archive_disk *disk)
 int archive_step_run(struct archive_step *step, struct archive_disk *disk)
 {
     step->has_made_space = false;
+    if (file_is_present(DATADIR_DIFFERS_PATH))
+        return archive_disk_mark(disk, &step->error);
     int code = step->opens && step->forgets ? archive_disk_forget() : 0;
     if (!code && step->opens)
         return archive_disk_open(disk, &step->error);

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/config/moment.h"
+#include "proto/contracts/differs_file.h"
 #include "storaged/archive/folder.h"
 
 #include <dirent.h>
@@ -93,6 +94,8 @@ static int print_folder(void *context, const char *folder, struct error *error)
     int code = add_ranges(&text, folder, "\n  ", error);
     if (!code)
         printf("%s:\n  %.*s\n", folder, (int)text.length, (const char *)text.bytes);
+    if (!code && differs_file_marks(folder))
+        puts("  Warning: " DIFFERS_FILE_TEXT ".");
     buffer_free(&text);
     return code;
 }
@@ -128,7 +131,7 @@ static int fail_outside(const char *folder, const char *at, bool is_revision, st
     return code;
 }
 
-int archive_tool_restore(const char *path, const char *at, const char *into,
+int archive_tool_restore(const char *path, const char *at, bool is_forced, const char *into,
                          struct restored *ret_state, struct error *error)
 {
     char folder[ARCHIVE_PATH_BYTES_MAX] = "";
@@ -138,6 +141,8 @@ int archive_tool_restore(const char *path, const char *at, const char *into,
         code = error_set(error, -EINVAL, "--at: invalid value \"%s\": use " MOMENT_ALLOWED, at);
     if (!code)
         code = for_each_folder(path, choose_folder, folder, error);
+    if (!code)
+        code = differs_file_check(folder, is_forced, error);
     if (!code)
         code = archive_restore(folder, &target, into, ret_state, error);
     return code == ARCHIVE_OUTSIDE ? fail_outside(folder, at, target.kind == MOMENT_REVISION, error)

@@ -8,6 +8,7 @@
 
 /* Prints the moments that can be restored. Errors: negative errno with a line. */
 int archive_tool_list(const char *path, struct error *error);
-/* Creates `into`, a conure.db with the state at the moment `at` (moment.h). Errors as above. */
-int archive_tool_restore(const char *path, const char *at, const char *into,
+/* Creates `into`, a conure.db with the state at the moment `at` (moment.h). `is_forced` is for
+ * differs_file_check. Errors as above. */
+int archive_tool_restore(const char *path, const char *at, bool is_forced, const char *into,
                          struct restored *ret_state, struct error *error);

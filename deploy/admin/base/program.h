@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define PROGRAM_WORDS_MAX 9u
+#define PROGRAM_WORDS_MAX 10u
 /* The exit code if `file` cannot be executed, as in a shell. One of ConureDB's programs is instead
  * reported on its stderr, with the exit code 1. */
 #define PROGRAM_NOT_FOUND 127

@@ -95,6 +95,10 @@ static const struct advice
     for_see_log = {LOG, THEN "Look at its last lines in the log."},
     for_keep_data = {"clustering.md#replace-only-the-data", THEN "Make sure that all other members run."
         THEN "Move the data directory of this node away, and keep it."},
+    for_replace_data = {"damage.md#members-with-different-data", THEN "Make sure that all other members "
+        "run, and that one of them does not report this." THEN "Move the data directory of this node "
+        "away, and keep it." THEN "If every member reports this, restore a backup. If there is none, stop "
+        "all nodes, and accept the data of one with conure-launch recover --force."},
     for_keep_all_data = {"damage.md#members-with-different-data", THEN "Keep the data of all members. Start those "
         "that are down, so that a quorum can decide."},
     for_initial_token = {"security.md#initial-token",

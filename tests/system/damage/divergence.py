@@ -3,9 +3,11 @@
 
 usage: divergence.py BUILD [CLASS[.TEST] ...]
 """
+import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import grpc
@@ -18,11 +20,14 @@ from support.lib.timing import PATIENCE_S, wait_for
 from system.damage import files
 
 BUILD = sys.argv.pop(1)
-READS = "/kv/k", "/kv/k?stale=true", "/kv?prefix=k", "/usage", "/watch?key=k&from=1&until=now", "/backup"
+READS = ("/kv/k", "/kv/k?stale=true", "/kv?prefix=k", "/usage", "/watch?key=k&from=1&until=now", "/backup",
+         "/backup?etcd=true")
+MISMATCHES = "conure_raft_state_hash_mismatches_total"
+WARNING = "has differed from a quorum"
 
 
 def falsify(node):
-    """A second call makes the state right again."""
+    """A second call makes the hash right again, as a client does that overwrites the wrong value."""
     node.stop()
     files.flip_state_hash(node)
     node.spawn()
@@ -40,9 +45,16 @@ def has_alert(node):
     return node.figures()["conure_raft_state_hash_mismatch_index"] > 0
 
 
+def run(program, *words):
+    return subprocess.run([f"{BUILD}/conure-{program}", *words], capture_output=True, text=True, timeout=PATIENCE_S)
+
+
 def advice(node):
-    command = f"{BUILD}/conure-launch", "doctor", f"--data-dir={node.data}"
-    return " ".join(subprocess.run(command, capture_output=True, text=True).stdout.split())
+    return " ".join(run("launch", "doctor", f"--data-dir={node.data}").stdout.split())
+
+
+def wait_for_backup(node):
+    node.wait_until("its backup is complete", lambda: node.figures()["conure_backup_healthy"] == 1)
 
 
 class Divergence(unittest.TestCase):
@@ -89,9 +101,55 @@ class Divergence(unittest.TestCase):
         other.spawn()
         self.check_healthy(other)
 
+    def check_needs_force(self, *source):
+        with tempfile.TemporaryDirectory() as folder:
+            command = "launch", "restore", *source, f"--data-dir={folder}/new"
+            refused = run(*command)
+            self.assertEqual(refused.returncode, 1, source)
+            self.assertIn(WARNING, refused.stderr)
+            self.assertFalse(os.path.exists(f"{folder}/new/store"))
+            forced = run(*command, "--force")
+            self.assertEqual(forced.returncode, 0, forced.stderr)
+            self.assertIn(WARNING, forced.stderr)
+
+    def test_data_is_not_copied_silently_until_a_snapshot_has_replaced_it(self):
+        leader, bad, other = self.begin(3)
+        backups = bad.settings["backup_dir"] = self.cluster.folder / "backups"
+        backups.mkdir()
+        bad.stop()
+        bad.spawn().wait_until_ready()
+        wait_for_backup(bad)
+        folder, = backups.iterdir()
+        revision = str(bad.status()["applied_index"])
         falsify(bad)
-        self.check_healthy(bad, other)
+        leader.put("other", "v")
+        bad.wait_until("its backup fails", lambda: WARNING in bad.status().get("backup_problem", ""))
+        self.assertEqual(bad.figures()["conure_backup_healthy"], 0)
+        self.assertRegex(advice(bad), f"no backup is written: .*{WARNING}")
+        self.assertNotEqual(run("repl", f"--data-dir={bad.data}", "--timeout=200ms", "export").returncode, 0)
+        falsify(bad)
+        self.check_excluded(bad)
+
+        bad.stop()
+        store = files.store_of(bad)
+        for source in ([backups], [folder, "--at", revision], [min(folder.glob("base-*"))], [store],
+                       ["--salvage", bad.data], ["--salvage", store.parent]):
+            self.check_needs_force(*source)
+        self.assertIn(WARNING, run("launch", "restore", backups, "--list").stdout)
+        for path in store, bad.data / "conure.db":
+            dump = run("storaged", "--dump", path)
+            self.assertEqual((dump.returncode, WARNING in dump.stderr, WARNING in dump.stdout), (0, True, False))
+
+        files.overwrite(store, 0, b"x" * 2 * files.PAGE)
+        bad.spawn()
+        self.check_healthy(bad)
         self.assertFalse((bad.data / "raft/differs").exists())
+        wait_for("it may lead", lambda: run("repl", f"--data-dir={bad.data}", "transfer", bad.name).returncode == 0)
+        wait_for_backup(bad)
+        new_folder, = set(backups.iterdir()) - {folder}
+        restored = run("launch", "restore", new_folder, f"--data-dir={self.cluster.folder}/new")
+        self.assertEqual((restored.returncode, WARNING in restored.stderr), (0, False))
+        self.check_needs_force(folder)
 
     def test_leader_is_outvoted_when_the_third_member_returns(self):
         bad, second, third = self.begin(3)
@@ -131,6 +189,32 @@ class Divergence(unittest.TestCase):
         for node in nodes[:2]:
             self.check_excluded(node)
         self.check_healthy(*nodes[2:])
+
+        bad, second, good, *removed = nodes
+        for node in removed:
+            good.shell("remove", node.name)
+            node.stop()
+        good.put("other", "v")
+        index = good.status()["applied_index"]
+        for node in bad, second:
+            node.wait_until("it has caught up", lambda node=node: node.status()["applied_index"] >= index)
+        reports = good.figures()[MISMATCHES]
+        good.wait_until("they have reported that", lambda: good.figures()[MISMATCHES] >= reports + 4)
+        self.check_excluded(bad)
+        self.check_healthy(good)
+
+        for node in second, good:
+            node.stop()
+        falsify(bad)
+        wait_for_condition(bad, "state_differs")
+        self.assertIn("recover --force", advice(bad))
+        bad.stop()
+        recover = "launch", "recover", f"--data-dir={bad.data}", f"--node-id={bad.name}", "--yes"
+        for flags, exit_code in ([], 1), (["--force"], 0):
+            done = run(*recover, *flags)
+            self.assertEqual((done.returncode, WARNING in done.stderr), (exit_code, True), done.stderr)
+        bad.spawn()
+        self.check_healthy(bad)
 
 
 if __name__ == "__main__":

@@ -131,6 +131,11 @@ static void on_request(void *context, struct bus_request *request)
 
 /* ---- raftd ---- */
 
+void events_on_store_replaced(struct raftd *raftd)
+{
+    (void)raftd;
+}
+
 void events_on_applied(struct raftd *raftd, const struct peer_state *state)
 {
     (void)raftd;

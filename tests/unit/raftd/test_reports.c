@@ -1,8 +1,10 @@
 /* Whose state differs (raftd/health/reports.h). */
 #include "tests/unit/unit.h"
 
+#include "proto/status/conditions.h"
 #include "raftd/health/reports.h"
 
+#include <ctype.h>
 #include <string.h>
 
 static struct reports reports;
@@ -18,15 +20,18 @@ static void begin(uint32_t voters, uint32_t learners)
     }
 }
 
-/* A letter for the hash of each member, or a space if it is silent. */
+/* A letter for the hash of each member, or a space if it is silent. With a capital letter, the member
+ * also reports that it differs. */
 static void report(uint64_t index, const char *hashes)
 {
-    for (unsigned i = 0; hashes[i]; i++)
+    for (unsigned i = 0; hashes[i]; i++) {
+        struct peer_state state = {.applied_index = index,
+                                   .hash = {[15] = (uint8_t)tolower(hashes[i])},
+                                   .conditions =
+                                       condition_if(isupper(hashes[i]), IS(state_differs))};
         if (hashes[i] != ' ')
-            reports_add(
-                &reports, &members, members.numbers[i],
-                &(struct peer_state){.applied_index = index, .hash = {[15] = (uint8_t)hashes[i]}},
-                1);
+            reports_add(&reports, &members, members.numbers[i], &state, 1);
+    }
 }
 
 /* For each member: '!' if it differs, '?' if it is in a dispute, or '.'. */
@@ -61,29 +66,46 @@ START_TEST(test_only_a_quorum_of_voters_decides)
 }
 END_TEST
 
-START_TEST(test_verdict_stands_until_a_later_agreement)
+START_TEST(test_verdict_ends_only_when_the_member_has_admitted_it_and_stops)
 {
     begin(3, 0);
     report(7, "aab");
-    report(6, "ccc");
-    report(8, "d e");
-    report(9, "ff ");
-    report(10, "g h");
+    report(8, "ccc"); /* a client has overwritten the wrong value */
     ck_assert_str_eq(verdicts(), "..!");
-    report(11, "i i");
+    report(9, "ddD");
+    ck_assert_str_eq(verdicts(), "..!");
+    report(10, "  e");
+    report(7, "aa "); /* the hash of the former store is forgotten */
     ck_assert_str_eq(verdicts(), "...");
+    report(10, "ff ");
+    ck_assert_str_eq(verdicts(), "..!");
 }
 END_TEST
 
-START_TEST(test_replaced_store_agrees_in_an_idle_cluster)
+START_TEST(test_late_witness_decides_although_the_hashes_have_agreed_since)
 {
     begin(3, 0);
-    report(7, "aab");
+    report(7, "ab ");
+    report(8, "cc ");
     report(7, "  a");
-    reports_add_verdict(&reports, &members, 3, 7); /* it was on its way */
-    ck_assert_str_eq(verdicts(), "...");
-    reports_add_verdict(&reports, &members, 3, 8);
-    ck_assert_str_eq(verdicts(), "..!");
+    ck_assert_str_eq(verdicts(), ".!.");
+}
+END_TEST
+
+START_TEST(test_member_that_differs_is_no_witness)
+{
+    begin(5, 0);
+    report(7, "bbaaa");
+    members.count = 3;
+    report(8, "ddc");
+    ck_assert_str_eq(verdicts(), "!!.");
+    members.count = 1;
+    report(9, "e");
+    ck_assert_str_eq(verdicts(), "!");
+
+    begin(3, 0); /* after a restart, only their reports show it */
+    report(8, "DDc");
+    ck_assert_str_eq(verdicts(), "!!.");
 }
 END_TEST
 
@@ -110,7 +132,8 @@ START_TEST(test_member_that_is_too_far_behind_is_not_judged)
 END_TEST
 
 UNIT_MAIN("reports", test_only_a_quorum_of_voters_decides,
-          test_verdict_stands_until_a_later_agreement,
-          test_replaced_store_agrees_in_an_idle_cluster,
+          test_verdict_ends_only_when_the_member_has_admitted_it_and_stops,
+          test_late_witness_decides_although_the_hashes_have_agreed_since,
+          test_member_that_differs_is_no_witness,
           test_dispute_ends_when_the_other_member_is_replaced,
           test_member_that_is_too_far_behind_is_not_judged)

@@ -1,7 +1,12 @@
 /* What raftd finds out about itself and the other members (raftd/health/), and when it hands over. */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "common/datadir.h"
+#include "common/file.h"
 #include "raftd/consensus/private.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
 
 static const struct health *const found = &raftd.health;
 
@@ -119,12 +124,58 @@ START_TEST(test_member_that_differs_is_no_successor)
 }
 END_TEST
 
-START_TEST(test_verdict_of_another_member_is_believed)
+static bool differs(void)
+{
+    world_settle();
+    return found->own.conditions & IS(state_differs);
+}
+
+START_TEST(test_verdict_of_another_member_is_believed_unless_its_release_is_earlier)
+{
+    world_start(3);
+    members.version = HEALTH_VERDICTS_SINCE - 1;
+    events_on_diverged(&raftd, OTHER, storaged.applied_index);
+    members.version = MESSAGES_VERSION;
+    ck_assert(!differs());
+    events_on_diverged(&raftd, OTHER, storaged.applied_index);
+    ck_assert(differs());
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_verdict_ends_only_when_the_store_is_replaced)
 {
     world_start(3);
     events_on_diverged(&raftd, OTHER, storaged.applied_index);
+    for (unsigned restarts = 0; restarts < 2; restarts++) {
+        world_advance(HEALTH_REPORT_MS_MAX);
+        report_hash(OTHER, 0);
+        report_hash(OTHER + 1, 0);
+        ck_assert(differs() && file_is_present(DATADIR_DIFFERS_PATH));
+        world_restart();
+    }
+    world_advance(HEALTH_REPORT_MS_MAX);
+    feed_on_installed(raftd.feed);
+    events_on_diverged(&raftd, OTHER, storaged.applied_index); /* it was on its way */
+    ck_assert(!differs() && !file_is_present(DATADIR_DIFFERS_PATH));
+    events_on_diverged(&raftd, OTHER, storaged.applied_index + 1);
+    ck_assert(differs());
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_mark_is_written_as_soon_as_possible_and_outlasts_other_conditions)
+{
+    world_start(3);
+    ck_assert_int_eq(mkdir(DATADIR_DIFFERS_PATH ".new", 0700), 0);
+    events_on_diverged(&raftd, OTHER, storaged.applied_index);
+    ck_assert(differs() && !file_is_present(DATADIR_DIFFERS_PATH));
+    ck_assert_int_eq(rmdir(DATADIR_DIFFERS_PATH ".new"), 0);
+    world_advance(HEALTH_MARK_RETRY_MS);
+    ck_assert(file_is_present(DATADIR_DIFFERS_PATH));
+    events_on_contradiction(&raftd, 1, 1, 2);
     world_settle();
-    ck_assert_uint_eq(found->own.conditions, IS(state_differs));
+    ck_assert(file_is_present(DATADIR_DIFFERS_PATH));
     world_stop();
 }
 END_TEST
@@ -242,7 +293,9 @@ UNIT_MAIN("health", test_leader_whose_storaged_crashes_in_a_loop_hands_over,
           test_leader_that_differs_hands_over_and_serves_nothing,
           test_member_that_differs_is_no_successor,
           test_disputed_state_is_not_copied_until_the_opponent_has_stopped,
-          test_verdict_of_another_member_is_believed,
+          test_verdict_of_another_member_is_believed_unless_its_release_is_earlier,
+          test_verdict_ends_only_when_the_store_is_replaced,
+          test_mark_is_written_as_soon_as_possible_and_outlasts_other_conditions,
           test_slow_leader_hands_over_to_a_faster_quorum_and_later_each_time,
           test_leader_without_httpd_hands_over_to_a_member_with_one,
           test_httpd_counts_as_steady_after_a_late_bootstrap,
