@@ -342,6 +342,7 @@ static int add_key(void *context, const struct tree_record *record)
 /* Completes the count, and returns its result. The store continues where it was. */
 static struct live_size final_live_size(struct check *check, struct store *store)
 {
+    struct pager_task task = pager_begin_task(store->pager);
     struct live_size before = store->live_size;
     uint64_t steps = check->keys.records / LIVE_SIZE_STEP_KEYS + 1;
     uint64_t kept = pager_verified_pages(store->pager);
@@ -349,7 +350,7 @@ static struct live_size final_live_size(struct check *check, struct store *store
         pager_trim_verified(store->pager, kept);
     struct live_size result = store->live_size;
     store->live_size = before;
-    succeeds(check, !result.is_complete && store_damage(store)[0] ? -EBADMSG : 0);
+    succeeds(check, pager_end_task(task, 0));
     return result;
 }
 
@@ -384,9 +385,8 @@ static void check_facts(struct check *check, struct store *store)
         {"version_min", store->version_min, version},
         {"names_expiry", store->names_expiry, version >= COMMAND_WITH_AUTHOR_SINCE},
         {"may_write_origins", store->may_write_origins,
-         pager_has_origins(store->pager) ||
-             (store->configuration_bytes && version >= ORIGINS_SINCE),
-         .is_bound = !store->configuration_bytes},
+         store->configuration_bytes && version >= ORIGINS_SINCE,
+         .is_bound = !store->configuration_bytes || pager_has_origins(store->pager)},
         {"live_size.is_complete after its last step", size.is_complete, true},
         {"live_size.bytes after its last step", size.bytes, check->keys.bytes},
     };

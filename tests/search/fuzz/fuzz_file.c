@@ -149,6 +149,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length)
         image_make();
     patch(&script);
     (void)tools_check(TREE_FILE, ignore, NULL, NULL, &error);
+    (void)tools_check_records(TREE_FILE, ignore, NULL, &error);
     read_all();
     return 0;
 }

@@ -12,6 +12,7 @@
 #include "storaged/store/lineage.h"
 #include "storaged/store/live_size.h"
 #include "storaged/store/private.h"
+#include "storaged/store/shown_hash.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"
 #include "storaged/tree/pager_private.h"
@@ -345,18 +346,42 @@ static void replace_by(const char *path)
     ck_assert_msg(!verify(), "%s", findings.bytes);
 }
 
+static void set_clock(uint64_t time_ms)
+{
+    uint8_t time[8];
+    wire_store_u64(time, time_ms);
+    ck_assert_int_eq(store_apply(store, &(struct apply_entry){1, ENTRY_CLOCK, time, sizeof(time)},
+                                 &(struct command_result){0}),
+                     0);
+}
+
+/* Also those that store_verify cannot derive from the records. */
 START_TEST(test_facts_follow_a_snapshot)
 {
+    uint8_t shown[2][STATE_HASH_BYTES];
     begin();
+    set_clock(5000);
+    put_leased("once", (struct key_lease){0});
     checkpoint(store);
+    shown_hash_get(store, shown[0]);
     ck_assert_int_eq(rename(TREE_FILE, "full.db"), 0);
     store_close(store);
+
     store = open_store();
+    token_create_encode(&command, &(struct token){.id = "other", .hash = {1}});
+    run_as(TOKEN_ADMIN);
+    shown_hash_get(store, shown[1]);
     replace_by("full.db");
-    ck_assert_uint_eq(store_keys(store), 5);
+    shown_hash_get(store, shown[1]);
+    ck_assert_mem_eq(shown[0], shown[1], STATE_HASH_BYTES);
+    ck_assert_uint_eq(store_clock_ms(store), 5000);
+
+    while (!store->mark_index)
+        put_leased("once", (struct key_lease){0});
     store->admitted_token = token;
     replace_by(TREE_FILE);
-    ck_assert_uint_eq(store_keys(store), 0);
+    ck_assert_uint_eq(store->mark_index, 0);
+    ck_assert_ptr_null(history_at(store_history(store), history_find(store_history(store), 0, 0)));
     end();
 }
 END_TEST
