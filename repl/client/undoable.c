@@ -1,18 +1,12 @@
 #include "repl/client/undoable.h"
 
 #include "common/text.h"
-#include "repl/client/interrupt.h"
+#include "repl/client/question.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 
 #include <inttypes.h>
-#include <poll.h>
-#include <stdio.h>
-#include <string.h>
-#include <strings.h>
 #include <sys/param.h>
-#include <termios.h>
-#include <unistd.h>
 
 /* A change has a header. If a key and its value exceed half a page, the value is rounded up to whole
  * pages. With the longest key, that adds 150%. */
@@ -22,78 +16,6 @@
 #define USABLE_SHARE 0.9
 /* The part of the timeout that measuring may wait for a cluster that cannot write either. */
 #define TIMEOUT_SHARE 4u
-/* A script may have a terminal that nobody watches, and nothing tells it apart from a person. */
-#define ANSWER_S 30
-/* A terminal keeps no longer line, so one read takes a whole answer, and nothing after it. */
-#define TERMINAL_LINE_BYTES 4096u
-
-/* A background job would be stopped if it read from the terminal or changed its settings. */
-static bool is_background(void)
-{
-    pid_t foreground = tcgetpgrp(STDIN_FILENO);
-    return foreground > 0 && foreground != getpgrp();
-}
-
-/* Consumes nothing. An incomplete line shows only while line editing is off. That switch would join
- * complete lines, so they are looked for first. */
-static bool has_input(void)
-{
-    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
-    struct termios settings;
-    if (poll(&input, 1, 0) > 0 || tcgetattr(STDIN_FILENO, &settings))
-        return true;
-    struct termios unedited = settings;
-    unedited.c_lflag &= ~(tcflag_t)ICANON;
-    (void)tcsetattr(STDIN_FILENO, TCSANOW, &unedited);
-    bool is_found = poll(&input, 1, 0) > 0;
-    (void)tcsetattr(STDIN_FILENO, TCSANOW, &settings);
-    return is_found;
-}
-
-/* True if an answer can be read, even one without its Enter. The seconds are counted one by one, so
- * that the time after Ctrl-Z is left out. */
-static bool wait_for_answer(bool is_asked, bool has_limit)
-{
-    for (int left = ANSWER_S; left > 0 && !interrupt_requested;) {
-        struct pollfd input = {.fd = is_asked && !is_background() ? STDIN_FILENO : -1,
-                               .events = POLLIN};
-        int count = poll(&input, 1, 1000);
-        if (count > 0 && !is_background())
-            return true;
-        left -= has_limit && count == 0;
-    }
-    return is_asked && !interrupt_requested && !is_background() && has_input();
-}
-
-static bool answer_is_yes(void)
-{
-    char answer[TERMINAL_LINE_BYTES + 1] = "";
-    if (read(STDIN_FILENO, answer, TERMINAL_LINE_BYTES) <= 0 || !strchr(answer, '\n'))
-        (void)fputc('\n', stderr);
-    answer[strcspn(answer, "\r\n")] = '\0';
-    return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
-}
-
-/* Input that precedes the question is meant for its next reader. It cannot be put back, so no answer
- * can be read after it. */
-static int ask_to_go_on(const struct invocation *invocation)
-{
-    if (invocation->options->yes || invocation->options->dry_run || !isatty(STDOUT_FILENO) ||
-        !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
-        return EXIT_CODE_OK;
-    bool is_asked = !invocation->session->is_typed_ahead && !has_input();
-    bool has_limit = !is_asked || !invocation->session->stdin_is_commands;
-    if (has_limit)
-        (void)fprintf(stderr, "%s this goes on in %d s.\n",
-                      is_asked ? "Without an answer," : "Input was typed ahead, so", ANSWER_S);
-    (void)fputs(is_asked ? "Go on? [y/N] " : "Ctrl-C cancels it. ", stderr);
-    bool is_answered = wait_for_answer(is_asked, has_limit);
-    if (!is_answered)
-        (void)fputc('\n', stderr);
-    if (is_answered ? answer_is_yes() : !interrupt_requested)
-        return EXIT_CODE_OK;
-    return FAIL(invocation, EXIT_CODE_FAILURE, "cancelled; nothing was changed");
-}
 
 /* *ret_limit is negative if the node does not report it. A refusal is left to the write. */
 static int read_limit(const struct invocation *invocation, double *ret_limit)
@@ -111,7 +33,7 @@ static int read_limit(const struct invocation *invocation, double *ret_limit)
     if (*ret_limit >= 0 || answer->status / 100 == 4)
         return EXIT_CODE_OK;
     WARN(invocation, "the node does not report whether its history has the space to undo this");
-    return is_older_release ? EXIT_CODE_OK : ask_to_go_on(invocation);
+    return is_older_release ? EXIT_CODE_OK : question_ask(invocation, &(bool){false});
 }
 
 static int compare(const struct invocation *invocation, struct replaced replaced, double limit)
@@ -127,7 +49,7 @@ static int compare(const struct invocation *invocation, struct replaced replaced
          (double)replaced.bytes > limit ? "probably" : "possibly", replaced.keys,
          replaced.keys == 1 ? "" : "s", size_text(needed, false).text,
          size_text(limit, false).text);
-    return ask_to_go_on(invocation);
+    return question_ask(invocation, &(bool){false});
 }
 
 int undoable_check(const struct invocation *invocation, struct replaced replaced)
@@ -177,5 +99,5 @@ int undoable_check_prefix(const struct invocation *invocation, struct word prefi
     if (result == CLIENT_ANSWERED && (client->answer.status == 400 || client->answer.status == 403))
         return EXIT_CODE_OK; /* the write gets the same error, unless the token may only write */
     WARN(invocation, "this possibly cannot be undone: the size of the keys is not available");
-    return ask_to_go_on(invocation);
+    return question_ask(invocation, &(bool){false});
 }

@@ -1,7 +1,6 @@
 /* Checks, before the first write of a command, whether the history can keep what the command replaces
- * or deletes. If that is in doubt, it prints a warning, and on a terminal asks whether to go on.
- * Only a command that was typed at the shell's prompt waits for the answer without a limit; others
- * go on without one. httpd/console/core/undoable.js has the same rule for the warning.
+ * or deletes. If that is in doubt, it prints a warning, and asks whether to go on (question.h).
+ * httpd/console/core/undoable.js has the same rule for the warning.
  *
  * The functions return an exit code after an error was printed. Nothing must be written then. */
 #pragma once

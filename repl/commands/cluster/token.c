@@ -1,6 +1,8 @@
 #include "repl/commands/functions.h"
 
 #include "common/text.h"
+#include "proto/commands/token.h"
+#include "repl/client/question.h"
 #include "repl/client/request.h"
 
 #include <string.h>
@@ -105,14 +107,33 @@ static int list(const struct invocation *invocation)
 
 /* ---- delete ---- */
 
+/* With force=false, a node refuses whenever this opens the store. Release 0.7 refuses the parameter. */
+static int delete_salvage(const struct invocation *invocation, struct client_request request)
+{
+    struct error error = {""};
+    bool is_confirmed = false;
+    request.query = "?force=false";
+    enum client_result result = request_send(invocation, &request, &error);
+    long status = result == CLIENT_ANSWERED ? invocation->session->client.answer.status : 0;
+    if (status != 400 && status != 409)
+        return request_check(invocation, &request, result, &error);
+    int exit_code = EXIT_CODE_OK;
+    if (status == 409) {
+        WARN(invocation, "this opens the store. If the cluster had tokens, create them first. If "
+                         "it had etcd's users, create them and run etcdctl auth enable");
+        exit_code = question_ask(invocation, &is_confirmed);
+    }
+    request.query = is_confirmed ? "?force=true" : NULL;
+    return exit_code ? exit_code : request_run(invocation, &request);
+}
+
 static int delete (const struct invocation *invocation)
 {
-    struct client_request request = {.method = "DELETE",
-                                     .path = "/tokens/",
-                                     .operand = invocation->words[2],
-                                     .query = invocation->options->yes ? "?force=true" : NULL,
-                                     .is_write = true};
-    int exit_code = request_run(invocation, &request);
+    struct client_request request = {
+        .method = "DELETE", .path = "/tokens/", .operand = invocation->words[2], .is_write = true};
+    int exit_code = word_is(&request.operand, TOKEN_SALVAGE_ID)
+                        ? delete_salvage(invocation, request)
+                        : request_run(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }
 

@@ -8,6 +8,7 @@ import http.server
 import json
 import os
 import pathlib
+import pty
 import re
 import shutil
 import socketserver
@@ -373,22 +374,49 @@ class LostCredentials(unittest.TestCase):
     def status_of(self, token, target="GET /kv/first"):
         return request(self.node.http, target, token, context=self.node.context)[0]
 
+    def deletion(self):
+        return [f"{BUILD}/conure-repl", f"--data-dir={self.node.data}", "token", "delete", "salvage"]
+
     def check_refusal(self, text):
-        done = subprocess.run([f"{BUILD}/conure-repl", f"--data-dir={self.node.data}", "token", "delete", "salvage"],
-                              capture_output=True, text=True)
+        done = subprocess.run(self.deletion(), capture_output=True, text=True)
         self.assertNotEqual(done.returncode, 0)
         self.assertRegex(done.stderr, f"{text}.*auth enable.*--yes")
         self.assertIn("salvage", self.node.shell("token", "list"))
 
-    def test_last_token_is_deleted_only_on_demand(self):
+    def delete_on_terminal(self, answer):
+        """Returns the exit code."""
+        child, terminal = pty.fork()
+        if not child:
+            os.execv(self.deletion()[0], self.deletion())
+        shown = b""
+        while b"[y/N]" not in shown:
+            shown += os.read(terminal, 1000)
+        self.assertIn(b"opens the store", shown)
+        os.write(terminal, answer)
+        _, status = os.waitpid(child, 0)
+        os.close(terminal)
+        return os.waitstatus_to_exitcode(status)
+
+    def test_last_token_is_deleted_with_a_warning_or_question(self):
         self.start(has_etcd=False)
         self.node.shell("token", "create", "forgotten", "--all")
         self.lose(b"forgotten")
-        self.check_refusal("clients without a token")
         for path, status in ("salvage?force=false", 409), ("salvag%65", 404), ("salvage?force=maybe", 400):
             self.assertEqual(request(self.node.admin_socket, f"DELETE /tokens/{path}")[0], status)
-        self.node.shell("token", "delete", "salvage", "--yes")
-        self.assertEqual(self.status_of(None), 200)
+        self.assertEqual((self.delete_on_terminal(b"\n"), self.status_of(None)), (1, 401))
+        done = subprocess.run(self.deletion(), capture_output=True, text=True, check=True)  # as scripts of 0.7 do
+        self.assertEqual((done.stdout, self.status_of(None)), ("OK\n", 200))
+        self.assertIn("opens the store", done.stderr)
+
+    def test_users_without_auth_need_a_yes(self):
+        self.start()
+        self.enable_auth()
+        self.lose(b"Uroot")
+        token = self.node.shell("token", "create", "repair", "--all")
+        self.node.v3("auth/user/add", bearer(token), name="root", password="secret")
+        self.node.shell("token", "delete", "repair")
+        self.check_refusal("clients without a token")
+        self.assertEqual((self.delete_on_terminal(b"y\n"), self.status_of(None)), (0, 200))
 
     def test_new_token_replaces_it(self):
         self.start()
@@ -410,13 +438,14 @@ class LostCredentials(unittest.TestCase):
 
     def test_remaining_token_does_not_keep_out_certificates(self):
         token = self.lose_only_users()
+        self.node.v3("auth/user/add", bearer(token), name="root", password="secret")
         self.trust_certificates()
         self.check_refusal("etcd_trust_client_ca")
         self.assertEqual(self.status_of(token, "DELETE /tokens/salvage"), 409)  # as the console does
         self.node.v3("auth/disable", bearer(token))
         self.assertRaises(OSError, self.node.v3, "auth/user/delete", bearer(token), name="salvage")
         self.assertRaises(OSError, self.node.v3, "kv/range", key=b"first")
-        self.assertEqual(self.status_of(token, "DELETE /tokens/salvage?force=true"), 200)
+        self.node.shell("token", "delete", "salvage", "--yes")
         self.node.wait_until("the certificate is trusted", lambda: self.node.v3("kv/range", key=b"first"))
 
     @unittest.skipUnless(shutil.which("etcdctl"), "etcdctl is not on the PATH")
