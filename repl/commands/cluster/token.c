@@ -1,7 +1,6 @@
 #include "repl/commands/functions.h"
 
 #include "common/text.h"
-#include "proto/commands/token.h"
 #include "repl/client/question.h"
 #include "repl/client/request.h"
 
@@ -131,9 +130,8 @@ static int delete (const struct invocation *invocation)
 {
     struct client_request request = {
         .method = "DELETE", .path = "/tokens/", .operand = invocation->words[2], .is_write = true};
-    int exit_code = word_is(&request.operand, TOKEN_SALVAGE_ID)
-                        ? delete_salvage(invocation, request)
-                        : request_run(invocation, &request);
+    int exit_code = word_is(&request.operand, "salvage") ? delete_salvage(invocation, request)
+                                                         : request_run(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }
 

@@ -89,7 +89,7 @@ WRAP(void, steps_begin, struct steps *steps, struct steps_work *work, steps_fn *
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,bugprone-macro-parentheses) */
 
-static void check_pages(const char *name)
+static void check_scouted_pages(const char *name)
 {
     (void)fprintf(stderr, "%s: %u steps read %u pages; their scouts checked %u and missed %u\n",
                   name, pages.step, pages.read, pages.checked, pages.missed);
@@ -206,7 +206,7 @@ START_TEST(test_scouts_of_scans_check_what_their_steps_read)
         open.at = open.is_time ? 1000 * (uint64_t)scans[i].at : revisions[scans[i].at];
         range_cache_forget(scans_cache(caller.harness.storaged.scans));
         read_scan(&open);
-        check_pages(scans[i].name);
+        check_scouted_pages(scans[i].name);
     }
     caller_close(&caller);
 }
@@ -240,7 +240,7 @@ START_TEST(test_scouts_of_watches_check_what_their_steps_read)
     open_store_with_history();
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
         read_watch(prefixes[i]);
-        check_pages(prefixes[i]);
+        check_scouted_pages(prefixes[i]);
     }
     caller_close(&caller);
 }
