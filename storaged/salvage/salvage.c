@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/file.h"
+#include "proto/contracts/differs_file.h"
 #include "storaged/offline/replay.h"
 #include "storaged/salvage/commit.h"
 #include "storaged/salvage/entries.h"
@@ -234,6 +235,8 @@ int salvage_store(const struct config *config, const char *source, FILE *entries
 {
     struct salvage salvage = {
         .entries = entries, .reader.fd = -1, .restored = ret_restored, .error = error};
+    if (differs_file_marks(source))
+        buffer_printf(&salvage.report, "Forced: " DIFFERS_FILE_TEXT ".\n");
     int code = open_source(&salvage, source);
     if (!code)
         code = choose_commit(&salvage);

@@ -111,6 +111,9 @@ class Divergence(unittest.TestCase):
             forced = run(*command, "--force")
             self.assertEqual(forced.returncode, 0, forced.stderr)
             self.assertIn(WARNING, forced.stderr)
+            if "--salvage" in source:
+                with open(f"{folder}/new/store/salvaged.txt") as report:
+                    self.assertIn(WARNING, report.read())
 
     def test_data_is_not_copied_silently_until_a_snapshot_has_replaced_it(self):
         leader, bad, other = self.begin(3)
