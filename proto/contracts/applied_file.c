@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #define FLAGS (O_CLOEXEC | O_NOFOLLOW)
+#define ANCHOR_PATH DATADIR_RAFT_PATH "/anchor"
 
 struct content {
     struct applied_entry applied, acknowledged;
@@ -61,18 +62,19 @@ static uint64_t mix(uint64_t seed, uint64_t first, uint64_t second)
     return ((seed ^ first) * factor ^ second) * factor;
 }
 
-/* A restored file may get the inode number of a deleted one, but not its birth time. */
+static uint64_t mix_file(uint64_t seed, const char *path, unsigned time_field)
+{
+    struct statx status = {0};
+    (void)statx(AT_FDCWD, path, 0, STATX_INO | time_field, &status);
+    struct statx_timestamp time = time_field == STATX_BTIME ? status.stx_btime : status.stx_ctime;
+    return mix(seed, status.stx_ino, (uint64_t)time.tv_sec << 32 | time.tv_nsec);
+}
+
+/* A restored file may get the inode number of a deleted one, but not its birth time. If it is
+ * overwritten in place, only its change time shows that, and only if the node never writes it. */
 static uint64_t owner_of(uint64_t member)
 {
-    static const char *const paths[] = {APPLIED_FILE_PATH, DATADIR_RAFT_PATH};
-    uint64_t owner = member;
-    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
-        struct statx status = {0};
-        (void)statx(AT_FDCWD, paths[i], 0, STATX_INO | STATX_BTIME, &status);
-        owner = mix(owner, status.stx_ino,
-                    (uint64_t)status.stx_btime.tv_sec << 32 | status.stx_btime.tv_nsec);
-    }
-    return owner;
+    return mix_file(mix_file(member, APPLIED_FILE_PATH, STATX_BTIME), ANCHOR_PATH, STATX_CTIME);
 }
 
 /* Half of an entry is harmless, because it is no proof, and raftd compares it with its log. */
@@ -154,6 +156,10 @@ static int write_at(const void *bytes, size_t length, off_t offset)
 
 int applied_file_claim(uint64_t member)
 {
+    int fd = open(ANCHOR_PATH, O_RDONLY | O_CREAT | FLAGS, 0600);
+    if (fd < 0)
+        return -errno;
+    (void)close(fd);
     uint64_t owner = owner_of(member);
     return write_at(&owner, sizeof(owner), offsetof(struct content, owner));
 }

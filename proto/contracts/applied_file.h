@@ -12,8 +12,9 @@
  * never truncates them. So no crash leaves a log without the applied entry: the disk has lost a
  * write. But the file may also be damaged, have outlived its data, or be part of a copy whose files
  * are from different moments. So the entry has a checksum, which also covers the member's number
- * and the inodes of this file and of raft/. Only then is it a proof. Release 0.7 neither reads nor
- * updates the checksum. The acknowledged entry proves nothing about the log. */
+ * and the inodes and times of this file and of the empty raft/anchor, which a restore changes. Only
+ * then is it a proof. Release 0.7 neither reads nor updates the checksum.
+ * The acknowledged entry proves nothing about the log. */
 #pragma once
 
 #include "common/datadir.h"

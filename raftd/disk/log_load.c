@@ -229,7 +229,8 @@ static int log_check_proven(const struct log *log, struct error *error)
         log_newest_path(log, *log->options.damaged_path);
     return error_set(error, -EBADMSG,
                      "raft/ has lost a write: the log lacks entry %llu of term %llu, which was "
-                     "applied according to " APPLIED_FILE_PATH,
+                     "applied according to " APPLIED_FILE_PATH
+                     " (delete that file if you have restored an earlier raft/)",
                      (unsigned long long)proven->index, (unsigned long long)proven->term);
 }
 

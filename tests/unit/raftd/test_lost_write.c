@@ -354,6 +354,14 @@ START_TEST(test_copy_beside_the_old_run_is_no_proof)
 }
 END_TEST
 
+/* A file gets its times from a coarse clock. */
+START_TEST(test_copy_over_the_existing_files_is_no_proof)
+{
+    restore_copy("cp -a raft new && until touch now && [ -n \"$(find now -cnewer raft/anchor)\" ]; "
+                 "do :; done && cp -aT new raft");
+}
+END_TEST
+
 /* The node joins again with a new number. A power cut then undoes the clearing of the file. */
 START_TEST(test_file_that_has_outlived_its_data_is_no_proof)
 {
@@ -379,5 +387,5 @@ UNIT_MAIN("lost_write", test_lost_write_stays_damage_until_it_is_repaired,
           test_without_run_a_lost_write_looks_like_a_power_cut,
           test_flipped_bit_in_the_file_is_no_proof, test_file_of_release_0_7_is_no_proof,
           test_copy_that_has_replaced_each_file_is_no_proof,
-          test_copy_beside_the_old_run_is_no_proof,
+          test_copy_beside_the_old_run_is_no_proof, test_copy_over_the_existing_files_is_no_proof,
           test_file_that_has_outlived_its_data_is_no_proof)
