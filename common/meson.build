@@ -48,10 +48,12 @@ common_dep = declare_dependency(link_with: common_lib, dependencies: [yaml, isal
 bus_lib = static_library('bus',
   'bus/bus_client.c',
   'bus/bus_descriptor.c',
-  'bus/bus_dialer.c',
+  'bus/bus_ipc.c',
   'bus/bus_lookup.c',
   'bus/bus_server.c',
+  'bus/bus_socket.c',
   'bus/bus_stream.c',
+  'bus/bus_tcp.c',
   'bus/bus_transfer.c',
   dependencies: [common_dep, nng, dl, threads], implicit_include_directories: false)
 bus_dep = declare_dependency(link_with: bus_lib, dependencies: [common_dep, nng, dl])

@@ -1,5 +1,5 @@
-/* The bus connects processes with nng byte streams: Unix sockets (ipc://) between the processes of
- * a node, and TCP between nodes. It is the only wrapper around nng. A server (struct bus_server)
+/* The bus connects processes with byte streams: those of nng (ipc://) between the processes of a
+ * node, and plain sockets (tcp://) between nodes. It is the only wrapper around nng. A server (struct bus_server)
  * listens, a client (struct bus_client) connects, and both exchange frames (common/bus/frame.h).
  * Everything runs on the loop thread; nng's threads only move bytes and wake the loop.
  *

@@ -13,14 +13,8 @@
  * time.
  *
  * A host name can have several addresses, of which only some work, and they can change. So the client
- * tries them in turn, beginning with the one that worked last, and then looks up the name again.
- *
- * Each attempt to connect uses a new nng dialer. A dialer of nng 1.5.2 has one aio for resolving
- * the name and one for connecting, and would reuse them although those of a cancelled attempt have
- * not called back yet. For the same reason, a timer of the loop limits the attempt, not a timeout
- * of nng, which might access the dialer after the attempt has ended. */
+ * tries them in turn, beginning with the one that worked last, and then looks up the name again. */
 #include "common/bus/bus.h"
-#include "common/bus/bus_dialer.h"
 #include "common/bus/bus_lookup.h"
 #include "common/bus/bus_stream.h"
 
@@ -31,8 +25,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-
-#include <nng/nng.h>
 
 #define GREETING_RETRY_MS 250u
 /* Then the addresses that were found before are used, if there are any. */
@@ -62,11 +54,10 @@ struct bus_client {
     struct bus_lookup *lookup; /* NULL: the name is not being looked up */
     uint64_t began_ms;         /* when the wait for the first lookup ended; 0: it has not */
     struct bus_addresses addresses;
-    unsigned address;                   /* the one that is in use or tried next, by its index */
-    char proven[BUS_ADDRESS_BYTES_MAX]; /* the address where the server was last accepted */
-    bool has_tried_all;                 /* addresses since then */
-    nng_stream_dialer *dialer;          /* NULL: not connecting */
-    struct bus_transfer dial;
+    unsigned address;             /* the one that is in use or tried next, by its index */
+    struct bus_address proven;    /* where the server was last accepted */
+    bool has_tried_all;           /* addresses since then */
+    struct bus_socket *attempt;   /* NULL: not connecting */
     struct loop_timer dial_timer; /* ends the attempt to connect or the pause */
     uint64_t dial_pause_ms;
     uint64_t dialled_ms; /* when the last attempt began */
@@ -283,7 +274,7 @@ static void client_on_welcome(struct bus_client *client, const struct frame *fra
     client->state = CLIENT_UP;
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client->has_tried_all = false;
-    memcpy(client->proven, client->addresses.urls[client->address], sizeof(client->proven));
+    client->proven = client->addresses.list[client->address];
     bus_lookup_end(&client->lookup);
     client->options.on_up(client->options.context);
     if (client->options.tls)
@@ -379,10 +370,10 @@ static int client_begin_round(struct bus_client *client)
     if (!client->began_ms)
         client->began_ms = loop_now_ms(client->options.loop);
     for (unsigned i = 1; i < addresses->count; i++) {
-        if (strcmp(addresses->urls[i], client->proven) != 0)
+        if (!bus_address_is_equal(&addresses->list[i], &client->proven))
             continue;
-        memcpy(addresses->urls[i], addresses->urls[0], sizeof(client->proven));
-        memcpy(addresses->urls[0], client->proven, sizeof(client->proven));
+        addresses->list[i] = addresses->list[0];
+        addresses->list[0] = client->proven;
     }
     client->address = 0;
     return addresses->count ? 0 : code;
@@ -392,7 +383,8 @@ static int client_begin_round(struct bus_client *client)
  * others. */
 static void client_note_failure(struct bus_client *client, int code)
 {
-    bool is_impossible = code == -EADDRNOTAVAIL || code == -EHOSTUNREACH || code == -ENOTSUP;
+    bool is_impossible = code == -EADDRNOTAVAIL || code == -EHOSTUNREACH || code == -ENETUNREACH ||
+                         code == -EAFNOSUPPORT;
     if (client->address == 0 || !is_impossible)
         client->dial_code = code;
 }
@@ -428,23 +420,13 @@ static void client_dial_next(struct bus_client *client)
     client_dial_later(client);
 }
 
-/* `is_cancelled`: nng may not have finished the attempt. */
-static void client_end_attempt(struct bus_client *client, bool is_cancelled)
-{
-    if (client->dialer)
-        nng_stream_dialer_close(client->dialer);
-    bus_transfer_end(&client->dial, true);
-    if (client->dialer && is_cancelled)
-        bus_dialer_free_later(client->dialer);
-    else
-        nng_stream_dialer_free(client->dialer);
-    client->dialer = NULL;
-}
-
 static void client_on_attempt_failed(struct bus_client *client, int code)
 {
     bool is_proven =
-        !client->proven[0] || !strcmp(client->proven, client->addresses.urls[client->address]);
+        !client->proven.bytes ||
+        bus_address_is_equal(&client->proven, &client->addresses.list[client->address]);
+    bus_socket_close(client->attempt);
+    client->attempt = NULL;
     client_note_failure(client, code);
     client_dial_next(client);
     if (is_proven && client->options.on_dial_failed)
@@ -457,7 +439,6 @@ static void client_on_dial_timeout(void *context)
     struct bus_client *client = context;
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client->timeouts++;
-    client_end_attempt(client, true);
     client_on_attempt_failed(client, -ETIMEDOUT);
 }
 
@@ -470,20 +451,17 @@ static uint64_t client_attempt_ms(const struct bus_client *client)
                : client_patience_ms(client, LIMIT_DIAL_DOUBLINGS_MAX);
 }
 
+static void client_on_dialled(void *context);
+
 static int client_try(struct bus_client *client)
 {
-    const char *url = client->addresses.urls[client->address];
-    int code = bus_transfer_init(&client->dial, &client->wakeup);
-    if (!code)
-        code = bus_errno(nng_stream_dialer_alloc(&client->dialer, url));
-    if (!code && client->is_tcp)
-        code = bus_errno(nng_stream_dialer_set_bool(client->dialer, NNG_OPT_TCP_NODELAY, true));
-    if (code) {
-        client_end_attempt(client, false);
+    struct bus_socket_owner owner = {client->options.loop, &client->wakeup, client_on_dialled,
+                                     client};
+    int code = bus_transport_of(client->url)
+                   ->connect(&client->attempt, owner, client->url,
+                             &client->addresses.list[client->address]);
+    if (code)
         return code;
-    }
-    bus_transfer_begin(&client->dial);
-    nng_stream_dialer_dial(client->dialer, client->dial.aio);
     client->dialled_ms = loop_now_ms(client->options.loop);
     loop_timer_set(client->options.loop, &client->dial_timer,
                    client->dialled_ms + client_attempt_ms(client), client_on_dial_timeout, client);
@@ -544,41 +522,32 @@ uint64_t bus_client_tried_ms(const struct bus_client *client)
     return client->began_ms ? loop_now_ms(client->options.loop) - client->began_ms : 0;
 }
 
-static void client_on_connected(struct bus_client *client, nng_stream *connection)
+static void client_on_connected(struct bus_client *client)
 {
     struct bus_stream_options options = {
-        .loop = client->options.loop,
-        .wakeup = &client->wakeup,
-        .connection = connection,
+        .socket = client->attempt,
         .tls = client->options.tls,
         .on_frame = client_on_frame,
         .on_end = client_on_end,
         .context = client,
     };
     client->stream = bus_stream_new(&options);
-    if (!client->stream) {
-        client_dial_later(client);
-        return;
-    }
+    client->attempt = NULL;
     bus_stream_trust(client->stream);
     client_say_hello(client, loop_now_ms(client->options.loop) - client->dialled_ms);
 }
 
-static void client_on_dialled(struct bus_client *client)
+static void client_on_dialled(void *context)
 {
-    nng_stream *connection = NULL;
-    int code;
-    if (!bus_transfer_take(&client->dial, &code))
+    struct bus_client *client = context;
+    int code = client->attempt->transport->finish_connect(client->attempt);
+    if (code == -EAGAIN)
         return;
-    code = bus_errno(code);
-    if (!code)
-        connection = nng_aio_get_output(client->dial.aio, 0);
     loop_timer_cancel(client->options.loop, &client->dial_timer);
-    client_end_attempt(client, false);
-    if (connection) {
+    if (!code) {
         if (client->dial_code != -EKEYREJECTED) /* only the handshake can disprove it */
             client->dial_code = 0;
-        client_on_connected(client, connection);
+        client_on_connected(client);
         return;
     }
     client_on_attempt_failed(client, code);
@@ -587,10 +556,10 @@ static void client_on_dialled(struct bus_client *client)
 static void client_on_wakeup(void *context)
 {
     struct bus_client *client = context;
-    if (client->lookup && !client->dialer && !client->stream &&
+    if (client->lookup && !client->attempt && !client->stream &&
         bus_lookup_has_ended(client->lookup))
         client_dial(client);
-    if (client->dialer)
+    if (client->attempt)
         client_on_dialled(client);
     if (client->stream)
         bus_stream_on_wakeup(client->stream);
@@ -606,7 +575,7 @@ int bus_client_new(struct bus_client **ret_client, const struct bus_client_optio
     client->options.attempt_ms = MAX(options->attempt_ms, LIMIT_DIAL_TCP_MS_MAX);
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client->url = memory_copy_string(options->url);
-    client->is_tcp = !strncmp(options->url, "tcp", 3);
+    client->is_tcp = bus_transport_of(options->url) == &bus_tcp;
     buffer_append(&client->hello, options->hello, options->hello_bytes);
     client->options.hello = NULL;
     client->options.url = NULL;
@@ -633,7 +602,7 @@ void bus_client_free(struct bus_client *client)
     if (!client)
         return;
     struct loop *loop = client->options.loop;
-    client_end_attempt(client, true);
+    bus_socket_close(client->attempt);
     bus_lookup_end(&client->lookup);
     bus_stream_free(client->stream);
     loop_wakeup_free(&client->wakeup);

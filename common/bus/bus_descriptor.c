@@ -4,11 +4,9 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <stddef.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -18,9 +16,8 @@
 #define CANDIDATES_MAX 16u
 
 struct ends {
-    bool is_ipc, was_accepted;
-    uint64_t peer_pid;          /* for ipc */
-    nng_sockaddr local, remote; /* for tcp */
+    pid_t peer_pid;
+    bool was_accepted;
 };
 
 struct candidate {
@@ -31,17 +28,9 @@ struct candidate {
 
 /* ---- the two ends ---- */
 
-static bool ends_of(nng_stream *connection, bool was_accepted, struct ends *ends)
-{
-    ends->was_accepted = was_accepted;
-    ends->is_ipc = !nng_stream_get_uint64(connection, NNG_OPT_IPC_PEER_PID, &ends->peer_pid);
-    return ends->is_ipc || (!nng_stream_get_addr(connection, NNG_OPT_LOCADDR, &ends->local) &&
-                            !nng_stream_get_addr(connection, NNG_OPT_REMADDR, &ends->remote));
-}
-
 /* A listening socket has a name, and so have the sockets accepted from it. A connecting socket has
  * none. */
-static bool fits_ipc(int fd, const struct ends *ends)
+static bool has_ends(int fd, const struct ends *ends)
 {
     struct sockaddr_un name;
     struct ucred peer;
@@ -50,30 +39,7 @@ static bool fits_ipc(int fd, const struct ends *ends)
         getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_bytes))
         return false;
     bool has_name = name_bytes > offsetof(struct sockaddr_un, sun_path);
-    return has_name == ends->was_accepted && (uint64_t)peer.pid == ends->peer_pid;
-}
-
-static bool is_address(const struct sockaddr_storage *address, const nng_sockaddr *wanted)
-{
-    const struct sockaddr_in *in = (const struct sockaddr_in *)address;
-    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)address;
-    if (wanted->s_family == NNG_AF_INET)
-        return address->ss_family == AF_INET && in->sin_port == wanted->s_in.sa_port &&
-               in->sin_addr.s_addr == wanted->s_in.sa_addr;
-    return wanted->s_family == NNG_AF_INET6 && address->ss_family == AF_INET6 &&
-           in6->sin6_port == wanted->s_in6.sa_port &&
-           !memcmp(&in6->sin6_addr, wanted->s_in6.sa_addr, sizeof(in6->sin6_addr));
-}
-
-static bool fits_tcp(int fd, const struct ends *ends)
-{
-    struct sockaddr_storage address;
-    socklen_t bytes = sizeof(address);
-    if (getsockname(fd, (struct sockaddr *)&address, &bytes) || !is_address(&address, &ends->local))
-        return false;
-    bytes = sizeof(address);
-    return !getpeername(fd, (struct sockaddr *)&address, &bytes) &&
-           is_address(&address, &ends->remote);
+    return has_name == ends->was_accepted && peer.pid == ends->peer_pid;
 }
 
 /* Excludes connections that have ended but are not closed yet. */
@@ -82,8 +48,8 @@ static bool fits(int fd, const struct ends *ends)
     struct sockaddr_storage peer;
     socklen_t bytes = sizeof(peer);
     struct pollfd state = {.fd = fd};
-    return !getpeername(fd, (struct sockaddr *)&peer, &bytes) &&
-           (ends->is_ipc ? fits_ipc(fd, ends) : fits_tcp(fd, ends)) && poll(&state, 1, 0) == 0;
+    return !getpeername(fd, (struct sockaddr *)&peer, &bytes) && has_ends(fd, ends) &&
+           poll(&state, 1, 0) == 0;
 }
 
 /* ---- the search ---- */
@@ -150,11 +116,11 @@ static int duplicate(const struct candidate *candidate)
     return -1;
 }
 
-int bus_descriptor_dup(nng_stream *connection, bool was_accepted)
+int bus_descriptor_dup(pid_t peer_pid, bool was_accepted)
 {
     struct candidate candidates[CANDIDATES_MAX];
-    struct ends ends;
-    if (fault_check("bus.descriptor") || !ends_of(connection, was_accepted, &ends))
+    struct ends ends = {peer_pid, was_accepted};
+    if (fault_check("bus.descriptor") || !peer_pid)
         return -1;
     unsigned count = search(&ends, candidates);
     const struct candidate *chosen = count <= CANDIDATES_MAX ? choose(candidates, count) : NULL;

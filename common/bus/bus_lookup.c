@@ -4,7 +4,6 @@
 #include "common/config/config.h"
 #include "common/limits.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <netdb.h>
 #include <pthread.h>
@@ -18,26 +17,6 @@
 #define LOOKUPS_MAX 64u
 /* Results that are kept: enough for two addresses of each member. The oldest one is replaced. */
 #define RESULTS_MAX 32u
-
-/* ---- the flag AI_ADDRCONFIG ---- */
-
-typedef int getaddrinfo_fn(const char *, const char *, const struct addrinfo *, struct addrinfo **);
-
-/* This function replaces that of the C library in the whole process. nng always sets AI_ADDRCONFIG.
- * With this flag, the C library does not count loopback addresses: it refuses 127.0.0.1 on a machine
- * whose network has only IPv6, and ::1 if the network has only IPv4. */
-int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
-                struct addrinfo **ret_found)
-{
-    getaddrinfo_fn *original;
-    struct addrinfo own = {0};
-    *(void **)&original = dlsym(RTLD_NEXT, "getaddrinfo");
-    if (hints) {
-        own = *hints;
-        own.ai_flags &= ~AI_ADDRCONFIG;
-    }
-    return original(host, port, hints ? &own : NULL, ret_found);
-}
 
 /* ---- addresses ---- */
 
@@ -57,22 +36,25 @@ static int errno_of(int gai_code)
     }
 }
 
+bool bus_address_is_equal(const struct bus_address *one, const struct bus_address *other)
+{
+    return one->bytes == other->bytes && !memcmp(&one->name, &other->name, one->bytes);
+}
+
 /* Adds the address, unless it is in the list. */
 static void add(struct bus_addresses *addresses, const struct addrinfo *found)
 {
-    char host[NI_MAXHOST], port[NI_MAXSERV], *into = addresses->urls[addresses->count];
-    if (addresses->count == BUS_ADDRESSES_MAX ||
-        getnameinfo(found->ai_addr, found->ai_addrlen, host, sizeof(host), port, sizeof(port),
-                    NI_NUMERICHOST | NI_NUMERICSERV))
-        return;
-    snprintf(into, BUS_ADDRESS_BYTES_MAX,
-             found->ai_family == AF_INET6 ? "tcp://[%s]:%s" : "tcp://%s:%s", host, port);
+    struct bus_address address = {.bytes = found->ai_addrlen};
+    memcpy(&address.name, found->ai_addr, address.bytes);
     for (unsigned i = 0; i < addresses->count; i++)
-        if (!strcmp(addresses->urls[i], into))
+        if (bus_address_is_equal(&addresses->list[i], &address))
             return;
-    addresses->count++;
+    if (addresses->count < BUS_ADDRESSES_MAX)
+        addresses->list[addresses->count++] = address;
 }
 
+/* Without AI_ADDRCONFIG, which refuses 127.0.0.1 on a machine whose network has only IPv6, and ::1 if
+ * it has only IPv4. */
 static int find(const char *url, int flags, struct bus_addresses *ret_addresses)
 {
     static const char tcp[] = "tcp://";
@@ -82,11 +64,7 @@ static int find(const char *url, int flags, struct bus_addresses *ret_addresses)
     struct config_address address;
     char port[8];
     if (strncmp(url, tcp, strlen(tcp)) != 0) {
-        addresses.count = 1;
-        if (snprintf(addresses.urls[0], BUS_ADDRESS_BYTES_MAX, "%s", url) >=
-            (int)BUS_ADDRESS_BYTES_MAX)
-            return -ENAMETOOLONG;
-        *ret_addresses = addresses;
+        *ret_addresses = (struct bus_addresses){.count = 1};
         return 0;
     }
     if (config_parse_address(url + strlen(tcp), &address, NULL) || !address.host[0])

@@ -1,20 +1,17 @@
-/* Finds the addresses of a host name. Private to bus_*.c.
- *
- * nng itself can only use the first address of a name. So names are resolved here, and nng gets URLs
- * with numeric addresses. */
+/* Finds the addresses of a host name, without blocking the event loop. Private to bus_*.c. */
 #pragma once
 
-#include "common/bus/bus_stream.h"
+#include "common/bus/bus_socket.h"
 
 /* Further addresses of a name are ignored. */
 #define BUS_ADDRESSES_MAX 16u
-#define BUS_ADDRESS_BYTES_MAX 128u
 
-/* What nng can connect to or listen on. An ipc URL is its own address. */
 struct bus_addresses {
     unsigned count;
-    char urls[BUS_ADDRESSES_MAX][BUS_ADDRESS_BYTES_MAX];
+    struct bus_address list[BUS_ADDRESSES_MAX];
 };
+
+bool bus_address_is_equal(const struct bus_address *one, const struct bus_address *other);
 
 /* Waits for the answer, so it must not be called while the loop runs. The errors of this and the other
  * functions: -EINVAL for an invalid URL, -ENXIO if there is no such host, -EAGAIN if it could not be

@@ -8,8 +8,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #define ACCEPT_RETRY_MS 100u /* after an error, for example too many open descriptors */
 /* At most 2,000 new connections per second. So even a flood of them, each with a handshake, leaves
@@ -34,8 +32,7 @@ struct link {
 struct bus_server {
     struct bus_server_options options;
     struct loop_wakeup wakeup;
-    nng_stream_listener *listener;
-    struct bus_transfer accept;
+    struct bus_socket *listener;
     struct loop_timer accept_timer, silence_timer, keys_timer;
     uint64_t accepted_ms; /* when the current period began */
     uint32_t accepted_count;
@@ -341,18 +338,15 @@ static struct link *link_find_slot(struct bus_server *server)
     return oldest;
 }
 
-static void link_open(struct bus_server *server, nng_stream *connection)
+static void link_open(struct bus_server *server, struct bus_socket *connection)
 {
-    struct loop *loop = server->options.loop;
     struct link *link = link_find_slot(server);
     if (!link) {
-        nng_stream_free(connection);
+        bus_socket_close(connection);
         return;
     }
     struct bus_stream_options options = {
-        .loop = loop,
-        .wakeup = &server->wakeup,
-        .connection = connection,
+        .socket = connection,
         .tls = server->options.tls,
         .is_callee = true,
         .on_frame = link_on_frame,
@@ -360,8 +354,6 @@ static void link_open(struct bus_server *server, nng_stream *connection)
         .context = link,
     };
     link->stream = bus_stream_new(&options);
-    if (!link->stream)
-        return;
     link->server = server;
     if (link == server->links + server->links_end)
         server->links_end++;
@@ -373,44 +365,41 @@ static void link_open(struct bus_server *server, nng_stream *connection)
 
 /* ---- accepting ---- */
 
-static void server_accept(void *context)
-{
-    struct bus_server *server = context;
-    bus_transfer_begin(&server->accept);
-    nng_stream_listener_accept(server->listener, server->accept.aio);
-}
+static void server_accept(void *context);
 
 static void server_accept_at(struct bus_server *server, uint64_t due_ms)
 {
     loop_timer_set(server->options.loop, &server->accept_timer, due_ms, server_accept, server);
 }
 
-/* Further connections wait in the kernel, which refuses them when its queue is full. */
-static void server_accept_next(struct bus_server *server)
+/* During a pause, further connections wait in the kernel, which refuses them when its queue is full. */
+static void server_accept(void *context)
 {
+    struct bus_server *server = context;
     uint64_t now_ms = loop_now_ms(server->options.loop);
     if (now_ms >= server->accepted_ms + ACCEPT_PERIOD_MS) {
         server->accepted_ms = now_ms;
         server->accepted_count = 0;
     }
-    if (++server->accepted_count < ACCEPTS_PER_PERIOD_MAX)
-        server_accept(server);
-    else
-        server_accept_at(server, server->accepted_ms + ACCEPT_PERIOD_MS);
+    while (!loop_timer_is_set(&server->accept_timer)) {
+        struct bus_socket *connection;
+        int code = server->listener->transport->accept(server->listener, &connection);
+        if (code == -EAGAIN)
+            return;
+        if (code) {
+            server_accept_at(server, now_ms + ACCEPT_RETRY_MS);
+            return;
+        }
+        link_open(server, connection);
+        if (++server->accepted_count >= ACCEPTS_PER_PERIOD_MAX)
+            server_accept_at(server, server->accepted_ms + ACCEPT_PERIOD_MS);
+    }
 }
 
 static void server_on_wakeup(void *context)
 {
     struct bus_server *server = context;
-    int code;
-    if (bus_transfer_take(&server->accept, &code)) {
-        if (!code) {
-            link_open(server, nng_aio_get_output(server->accept.aio, 0));
-            server_accept_next(server);
-        } else {
-            server_accept_at(server, loop_now_ms(server->options.loop) + ACCEPT_RETRY_MS);
-        }
-    }
+    server_accept(server);
     for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
         if (server->links[i].number)
             bus_stream_on_wakeup(server->links[i].stream);
@@ -418,40 +407,16 @@ static void server_on_wakeup(void *context)
 
 /* ---- life ---- */
 
-/* The socket remains if its process was killed. nng would replace it, too, but first it tries to
- * connect to it, which the sandbox of storaged does not allow. */
-static void remove_old_socket(const char *url)
-{
-    const char scheme[] = "ipc://";
-    if (!strncmp(url, scheme, strlen(scheme)))
-        (void)unlink(url + strlen(scheme));
-}
-
-static int server_listen_at(struct bus_server *server, const char *url)
-{
-    int code = bus_errno(nng_stream_listener_alloc(&server->listener, url));
-    if (!code && !strncmp(url, "tcp", 3))
-        code = bus_errno(nng_stream_listener_set_bool(server->listener, NNG_OPT_TCP_NODELAY, true));
-    if (!code)
-        code = bus_errno(nng_stream_listener_listen(server->listener));
-    if (code) {
-        nng_stream_listener_free(server->listener);
-        server->listener = NULL;
-    }
-    return code;
-}
-
 /* Listens at the first address that this machine has. If another process uses the port there, the node
  * must not hide behind another address. */
 static int server_listen(struct bus_server *server)
 {
+    const char *url = server->options.url;
+    struct bus_socket_owner owner = {server->options.loop, &server->wakeup, server_accept, server};
     struct bus_addresses addresses = {.count = 0};
-    remove_old_socket(server->options.url);
-    int code = bus_transfer_init(&server->accept, &server->wakeup);
-    if (!code)
-        code = bus_addresses_find(server->options.url, &addresses);
+    int code = bus_addresses_find(url, &addresses);
     for (unsigned i = 0; i < addresses.count; i++) {
-        code = server_listen_at(server, addresses.urls[i]);
+        code = bus_transport_of(url)->listen(&server->listener, owner, url, &addresses.list[i]);
         if (!code || code == -EADDRINUSE)
             break;
     }
@@ -483,10 +448,7 @@ void bus_server_free(struct bus_server *server)
 {
     if (!server)
         return;
-    if (server->listener)
-        nng_stream_listener_close(server->listener);
-    bus_transfer_end(&server->accept, true);
-    nng_stream_listener_free(server->listener);
+    bus_socket_close(server->listener);
     loop_timer_cancel(server->options.loop, &server->accept_timer);
     loop_timer_cancel(server->options.loop, &server->silence_timer);
     loop_timer_cancel(server->options.loop, &server->keys_timer);

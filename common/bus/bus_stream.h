@@ -1,23 +1,15 @@
-/* One connection of the bus: sends and receives complete frames over an nng byte stream. Private to
- * bus_*.c.
+/* One connection of the bus: sends and receives complete frames over a socket (bus_socket.h). Private
+ * to bus_*.c.
  *
- * nng runs on its own threads. Its callbacks only mark a transfer as finished and wake the loop
- * through an eventfd; everything else runs on the loop thread. Frames are collected during a turn
- * of the loop and sent with one write at its end. Frames that are queued during a write are sent
- * with the next one. The first large body of a write is not copied, and a local one (frame.h) does not
- * wait for the end of the turn.
+ * Frames are collected during a turn of the loop and sent with one write at its end. Frames that are
+ * queued during a write are sent with the next one. The first large body of a write is not copied,
+ * and a local one (frame.h) does not wait for the end of the turn.
  *
- * Encrypted frames pass through two more buffers, `plain` before and `sealed` after the network.
- *
- * Usually, no thread of nng wakes up. The loop watches the socket itself (bus_descriptor.h) and
- * calls nng only when bytes have arrived. Before the first bytes, and if the socket cannot be
- * found, nng's threads receive. A write normally completes while nng is called, because it
- * fits into the socket's buffer. It has no callback; if it has not completed immediately, it is
- * cancelled and repeated with one. */
+ * Encrypted frames pass through two more buffers, `plain` before and `sealed` after the network. */
 #pragma once
 
 #include "common/bus/bus.h"
-#include "common/bus/bus_transfer.h"
+#include "common/bus/bus_socket.h"
 #include "common/bus/frame.h"
 #include "common/bus/tls.h"
 #include "common/loop.h"
@@ -25,9 +17,8 @@
 struct bus_stream;
 
 struct bus_stream_options {
-    struct loop *loop;
-    struct loop_wakeup *wakeup;
-    nng_stream *connection; /* the stream becomes its owner */
+    /* The stream becomes its owner, and uses the same loop and wakeup. */
+    struct bus_socket *socket;
     /* NULL: frames are not encrypted. A client encrypts them if its first key is not `none`. A
      * server decides when the first byte arrives. */
     const struct tls *tls;
@@ -43,7 +34,6 @@ struct bus_stream_options {
     void *context;
 };
 
-/* Returns NULL if nng has no memory. The connection is closed then. */
 struct bus_stream *bus_stream_new(const struct bus_stream_options *options);
 /* Frames that were not written yet are lost. */
 void bus_stream_free(struct bus_stream *stream);
@@ -58,14 +48,14 @@ const struct cluster_key *bus_stream_key(const struct bus_stream *stream);
 /* Whether the client has at least named a key. */
 bool bus_stream_is_key_named(const struct bus_stream *stream);
 /* The number of bytes that have not been passed to the kernel yet. */
-size_t bus_stream_unsent_bytes(struct bus_stream *stream);
+size_t bus_stream_unsent_bytes(const struct bus_stream *stream);
 /* Whether a write is waiting for the socket. */
-bool bus_stream_is_blocked(struct bus_stream *stream);
-/* As bus_client_pace. Without effect if the socket is unknown. */
+bool bus_stream_is_blocked(const struct bus_stream *stream);
+/* As bus_client_pace. */
 void bus_stream_pace(struct bus_stream *stream, uint64_t bytes_per_s);
 /* The number of bytes that the peer's kernel has received. If the socket is unknown: that this
  * kernel has accepted. */
-uint64_t bus_stream_delivered_bytes(struct bus_stream *stream);
+uint64_t bus_stream_delivered_bytes(const struct bus_stream *stream);
 uint64_t bus_stream_retransmitted_ms(const struct bus_stream *stream);
 /* The total length of all frames so far, including those that were discarded. */
 uint64_t bus_stream_position(const struct bus_stream *stream);
@@ -83,5 +73,5 @@ void bus_stream_abort(struct bus_stream *stream);
 void bus_stream_send(struct bus_stream *stream, const struct frame *frame, struct buffer *body);
 /* Sends the queued frames now instead of at the end of the turn. */
 void bus_stream_flush(struct bus_stream *stream);
-/* Must be called when the loop was woken up: processes the transfers that nng has finished. */
+/* Must be called when the wakeup has fired. May call on_frame and on_end. */
 void bus_stream_on_wakeup(struct bus_stream *stream);

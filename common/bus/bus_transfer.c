@@ -22,7 +22,6 @@ int bus_errno(int nng_code)
         {NNG_ECONNREFUSED, -ECONNREFUSED},
         {NNG_ECONNRESET, -ECONNRESET},
         {NNG_ECONNABORTED, -ECONNABORTED},
-        {NNG_EUNREACHABLE, -EHOSTUNREACH},
         {NNG_ETIMEDOUT, -ETIMEDOUT},
     };
     for (unsigned i = 0; i < sizeof(table) / sizeof(*table); i++)

@@ -1,4 +1,4 @@
-/* One operation of nng at a time, whose end wakes the event loop. Private to bus_*.c. */
+/* One operation of nng at a time, whose end wakes the event loop. Private to bus_ipc.c. */
 #pragma once
 
 #include "common/loop.h"

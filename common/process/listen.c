@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static int bind_one(const struct sockaddr *address, socklen_t bytes, int *ret_fd)
+int listen_at(const struct sockaddr *address, socklen_t bytes, int backlog, int *ret_fd)
 {
     int on = 1, off = 0;
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -19,7 +19,7 @@ static int bind_one(const struct sockaddr *address, socklen_t bytes, int *ret_fd
     if (address->sa_family == AF_INET6 &&
         IN6_IS_ADDR_UNSPECIFIED(&((const struct sockaddr_in6 *)(const void *)address)->sin6_addr))
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
-    if (bind(fd, address, bytes) < 0 || listen(fd, LIMIT_LISTEN_BACKLOG) < 0) {
+    if (bind(fd, address, bytes) < 0 || listen(fd, backlog) < 0) {
         int code = -errno;
         (void)close(fd);
         return code;
@@ -32,9 +32,10 @@ static int bind_any(uint16_t port, int *ret_fd)
 {
     struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
     struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(port)};
-    int code = bind_one((const struct sockaddr *)&six, sizeof(six), ret_fd);
+    int code = listen_at((const struct sockaddr *)&six, sizeof(six), LIMIT_LISTEN_BACKLOG, ret_fd);
     if (code == -EAFNOSUPPORT || code == -EADDRNOTAVAIL) /* the machine has no IPv6 */
-        code = bind_one((const struct sockaddr *)&four, sizeof(four), ret_fd);
+        code =
+            listen_at((const struct sockaddr *)&four, sizeof(four), LIMIT_LISTEN_BACKLOG, ret_fd);
     return code;
 }
 
@@ -48,7 +49,7 @@ static int bind_found(const struct addrinfo *found, int *ret_fd)
         for (const struct addrinfo *each = found; each; each = each->ai_next) {
             if (each->ai_family != families[i])
                 continue;
-            int code = bind_one(each->ai_addr, each->ai_addrlen, ret_fd);
+            int code = listen_at(each->ai_addr, each->ai_addrlen, LIMIT_LISTEN_BACKLOG, ret_fd);
             if (!code || code == -EADDRINUSE)
                 return code;
             first = first ? first : code;

@@ -8,3 +8,9 @@ test('restore_by_previous', find_program('../previous_release.sh'), suite: ['nig
 # The data directories and backups of the releases can still be used.
 test('released_files', find_program('files.py'), suite: ['integration', 'heavy'], timeout: 120, depends: binaries,
   args: [meson.project_build_root()])
+# No program replaces a function of the C library.
+paths = []
+foreach name : daemons.keys()
+  paths += meson.project_build_root() / name
+endforeach
+test('c_library', find_program('c_library.py'), suite: ['integration', 'quick'], depends: binaries, args: paths)

@@ -11,6 +11,7 @@ replaced = [
   # descriptors.c
   'close', 'fcntl64', 'epoll_create1', 'epoll_ctl', 'epoll_wait', 'epoll_pwait2', 'poll', 'eventfd', 'signalfd', 'read',
   'write', 'inherit_listen_fd', 'listener_open_local', 'accept4', 'getsockopt', 'recv', 'sendmsg', 'shutdown',
+  'listen_at', 'socket', 'connect',
   # disk.c
   'statvfs64',
 ]

@@ -32,6 +32,7 @@ test('test_bus_tls_nightly', bus_tls_test, suite: ['nightly', 'models'], timeout
 foreach name : [
   'test_bus',
   'test_bus_eagain',
+  'test_bus_later_nng',
   'test_bus_limits',
   'test_bus_local',
   'test_bus_peers',
@@ -39,7 +40,7 @@ foreach name : [
   'test_bus_tcp',
 ]
   binary = executable(name, name + '.c', link_with: bus_fixture, dependencies: [bus_dep, check],
-    implicit_include_directories: false)
+    export_dynamic: name == 'test_bus_later_nng', implicit_include_directories: false)
   unit_programs += {'unit/common' / name: binary}
   test(name, binary, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50)
   if get_option('fault_points')

@@ -2,6 +2,7 @@
 
 #include "common/bus/bus_descriptor.h"
 
+#include <nng/nng.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,14 +18,8 @@ static nng_aio *dialing, *accepting, *moving;
 
 static void start(const char *url)
 {
-    char bound[64];
-    int port;
     ck_assert_int_eq(nng_stream_listener_alloc(&listener, url), 0);
     ck_assert_int_eq(nng_stream_listener_listen(listener), 0);
-    if (!nng_stream_listener_get_int(listener, NNG_OPT_TCP_BOUND_PORT, &port)) {
-        snprintf(bound, sizeof(bound), "tcp://127.0.0.1:%d", port);
-        url = bound;
-    }
     ck_assert_int_eq(nng_stream_dialer_alloc(&dialer, url), 0);
     ck_assert_int_eq(nng_aio_alloc(&dialing, NULL, NULL), 0);
     ck_assert_int_eq(nng_aio_alloc(&accepting, NULL, NULL), 0);
@@ -38,11 +33,6 @@ static void start_ipc(void)
     start(url);
 }
 
-static void start_tcp(void)
-{
-    start("tcp://127.0.0.1:0");
-}
-
 static struct pair connect_pair(void)
 {
     nng_stream_listener_accept(listener, accepting);
@@ -54,7 +44,7 @@ static struct pair connect_pair(void)
     return (struct pair){nng_aio_get_output(dialing, 0), nng_aio_get_output(accepting, 0)};
 }
 
-/* The same as in bus_stream.c, because freeing alone closes the connection later. */
+/* The same as in bus_ipc.c, because freeing alone closes the connection later. */
 static void end(nng_stream *connection)
 {
     nng_stream_close(connection);
@@ -104,11 +94,11 @@ static void finish(void)
 static void check_both_ends(void)
 {
     struct pair pair = connect_pair();
-    int dialed_fd = bus_descriptor_dup(pair.dialed, false);
-    int accepted_fd = bus_descriptor_dup(pair.accepted, true);
+    int dialed_fd = bus_descriptor_dup(getpid(), false);
+    int accepted_fd = bus_descriptor_dup(getpid(), true);
     check_is_of(dialed_fd, pair.accepted);
     check_is_of(accepted_fd, pair.dialed);
-    ck_assert_int_eq(bus_descriptor_dup(pair.dialed, false),
+    ck_assert_int_eq(bus_descriptor_dup(getpid(), false),
                      -1); /* the socket already has a duplicate */
     close(dialed_fd);
     close(accepted_fd);
@@ -123,20 +113,13 @@ START_TEST(test_descriptor_of_both_ends_of_ipc)
 }
 END_TEST
 
-START_TEST(test_descriptor_of_both_ends_of_tcp)
-{
-    start_tcp();
-    check_both_ends();
-}
-END_TEST
-
 START_TEST(test_descriptor_of_a_second_connection)
 {
     start_ipc();
     struct pair first = connect_pair();
-    int first_fd = bus_descriptor_dup(first.dialed, false);
+    int first_fd = bus_descriptor_dup(getpid(), false);
     struct pair second = connect_pair();
-    int second_fd = bus_descriptor_dup(second.dialed, false);
+    int second_fd = bus_descriptor_dup(getpid(), false);
     check_is_of(second_fd, second.accepted);
     check_is_of(first_fd, first.accepted);
     close(first_fd);
@@ -151,28 +134,12 @@ START_TEST(test_descriptor_is_not_found_if_two_match)
 {
     start_ipc();
     struct pair first = connect_pair(), second = connect_pair();
-    ck_assert_int_eq(bus_descriptor_dup(first.dialed, false), -1);
-    ck_assert_int_eq(bus_descriptor_dup(second.accepted, true), -1);
+    ck_assert_int_eq(bus_descriptor_dup(getpid(), false), -1);
+    ck_assert_int_eq(bus_descriptor_dup(getpid(), true), -1);
     part(first);
-    int fd = bus_descriptor_dup(second.dialed, false);
+    int fd = bus_descriptor_dup(getpid(), false);
     check_is_of(fd, second.accepted);
     close(fd);
-    part(second);
-    finish();
-}
-END_TEST
-
-START_TEST(test_descriptor_of_tcp_is_found_by_its_addresses)
-{
-    start_tcp();
-    struct pair first = connect_pair(), second = connect_pair();
-    int fds[2] = {bus_descriptor_dup(second.accepted, true),
-                  bus_descriptor_dup(first.dialed, false)};
-    check_is_of(fds[0], second.dialed);
-    check_is_of(fds[1], first.accepted);
-    close(fds[0]);
-    close(fds[1]);
-    part(first);
     part(second);
     finish();
 }
@@ -183,14 +150,12 @@ START_TEST(test_descriptor_of_a_closed_connection_is_not_found)
     start_ipc();
     struct pair pair = connect_pair();
     end(pair.accepted);
-    ck_assert_int_eq(bus_descriptor_dup(pair.dialed, false), -1);
+    ck_assert_int_eq(bus_descriptor_dup(getpid(), false), -1);
     end(pair.dialed);
     finish();
 }
 END_TEST
 
 UNIT_MAIN("bus_descriptor", test_descriptor_of_both_ends_of_ipc,
-          test_descriptor_of_both_ends_of_tcp, test_descriptor_of_a_second_connection,
-          test_descriptor_is_not_found_if_two_match,
-          test_descriptor_of_tcp_is_found_by_its_addresses,
+          test_descriptor_of_a_second_connection, test_descriptor_is_not_found_if_two_match,
           test_descriptor_of_a_closed_connection_is_not_found)

@@ -1,5 +1,5 @@
-/* A socket may return EAGAIN although it was reported as ready. This program replaces the two
- * functions with which nng uses its sockets. */
+/* A socket may return EAGAIN although it was reported as ready. This program replaces the
+ * functions with which nng and the bus use their sockets. */
 #include "tests/unit/common/bus_fixture.h"
 
 #include <errno.h>
@@ -25,6 +25,11 @@ static bool fails(atomic_uint *count)
 ssize_t readv(int fd, const struct iovec *iovec, int count)
 {
     return fails(&reads) ? -1 : syscall(SYS_readv, fd, iovec, count);
+}
+
+ssize_t recv(int fd, void *buf, size_t n, int flags)
+{
+    return fails(&reads) ? -1 : syscall(SYS_recvfrom, fd, buf, n, flags, NULL, NULL);
 }
 
 ssize_t sendmsg(int fd, const struct msghdr *message, int flags)

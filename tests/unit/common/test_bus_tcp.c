@@ -4,8 +4,10 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -208,9 +210,86 @@ START_TEST(test_bus_tcp_connection_that_echoes_is_dropped)
 }
 END_TEST
 
-UNIT_MAIN("bus_tcp", test_bus_tcp_restarted_server_is_reached_at_once,
-          test_bus_tcp_frames_leave_at_once, test_bus_tcp_address_in_use_is_named,
-          test_bus_tcp_dial_code_tells_why_connecting_failed,
+/* Returns a listener with a full backlog, which does not respond to the client's first attempt. The
+ * kernel repeats the SYN after a second. The clock is stopped, so there is no other attempt. */
+static int begin_pending_attempt(void)
+{
+    start_tcp_loop();
+    int listener = tcp_listen(), queued = socket(AF_INET, SOCK_STREAM, 0);
+    struct pollfd backlog = {.fd = listener, .events = POLLIN};
+    ck_assert_int_eq(listen(listener, 0), 0);
+    ck_assert_int_eq(connect(queued, (struct sockaddr *)&tcp_address, sizeof(tcp_address)), 0);
+    WAIT_FOR(poll(&backlog, 1, 0) == 1);
+    close(queued);
+    clock_stop_after_ms(0);
+    loop_turn(loop, 0); /* the client's timers begin at the loop's time */
+    start_client();
+    return listener;
+}
+
+START_TEST(test_bus_tcp_attempt_is_refused_later)
+{
+    close(begin_pending_attempt());
+    WAIT_FOR(last_dial_failure == -ECONNREFUSED);
+    clock_resume();
+    finish();
+}
+END_TEST
+
+START_TEST(test_bus_tcp_attempt_is_accepted_later)
+{
+    int listener = begin_pending_attempt();
+    close(accept4(listener, NULL, NULL, SOCK_CLOEXEC));
+    int fd = raw_welcome(listener);
+    WAIT_FOR(ups == 1);
+    clock_resume();
+    close(fd);
+    close(listener);
+    finish();
+}
+END_TEST
+
+/* The kernel refuses this at once, but the machine may get a route later. */
+START_TEST(test_bus_tcp_address_without_a_route_is_tried_again)
+{
+    start_tcp_loop();
+    snprintf(url, sizeof(url), "tcp://127.255.255.255:%u", ntohs(tcp_address.sin_port));
+    start_client();
+    for (unsigned i = 0; i < 3; i++) {
+        last_dial_failure = 0;
+        WAIT_FOR(last_dial_failure == -ENETUNREACH);
+    }
+    finish();
+}
+END_TEST
+
+/* epoll reports the connection only once. */
+START_TEST(test_bus_tcp_server_accepts_when_it_has_descriptors_again)
+{
+    struct rlimit limit;
+    start_tcp_loop();
+    start_server(11);
+    clock_stop_after_ms(0); /* the client makes no other attempt */
+    loop_turn(loop, 0);
+    start_client();
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    for (unsigned turn = 0; turn < 10; turn++)
+        loop_turn(loop, 1);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    ck_assert_uint_eq(ups, 0);
+    clock_advance_us(200000);
+    WAIT_FOR(ups == 1);
+    clock_resume();
+    finish();
+}
+END_TEST
+
+UNIT_MAIN("bus_tcp", test_bus_tcp_attempt_is_refused_later, test_bus_tcp_attempt_is_accepted_later,
+          test_bus_tcp_address_without_a_route_is_tried_again,
+          test_bus_tcp_server_accepts_when_it_has_descriptors_again,
+          test_bus_tcp_restarted_server_is_reached_at_once, test_bus_tcp_frames_leave_at_once,
+          test_bus_tcp_address_in_use_is_named, test_bus_tcp_dial_code_tells_why_connecting_failed,
           test_bus_tcp_client_may_be_freed_at_any_time,
           test_bus_tcp_client_reconnects_if_its_greeting_is_not_answered,
           test_bus_tcp_greeting_gets_more_time_after_each_timeout,

@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
@@ -67,6 +68,8 @@ static void descriptor_close(struct descriptor *descriptor)
         stream_close(descriptor->stream);
     if (descriptor->listener)
         descriptor->listener->observer.fn = NULL;
+    if (descriptor->listener && descriptor->listener->owner)
+        listener_close(descriptor->listener);
     descriptor->owner = NULL;
 }
 
@@ -114,7 +117,8 @@ static uint32_t events_of(const struct descriptor *descriptor)
                    : 0;
     if (stream->is_reset)
         return EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLHUP | EPOLLERR;
-    return (stream->received.length ? EPOLLIN : 0u) | (stream_room(stream) ? EPOLLOUT : 0u) |
+    return (stream->received.length ? EPOLLIN : 0u) |
+           (stream->is_connected && stream_room(stream) ? EPOLLOUT : 0u) |
            (stream->has_ended ? EPOLLIN | EPOLLRDHUP | (stream->is_shut ? EPOLLHUP : 0u) : 0u);
 }
 
@@ -244,7 +248,7 @@ REPLACE(ssize_t, write, int fd, const char *bytes, size_t length)
     return (ssize_t)length;
 }
 
-/* ---- the sockets of clients ---- */
+/* ---- sockets ---- */
 
 static int listen_with(struct listener *listener)
 {
@@ -264,6 +268,35 @@ REPLACE(int, listener_open_local, const char *path, int *ret_fd)
     return 0;
 }
 
+/* The address of a node is its port, whose last digit names its machine. */
+static const char *name_of(const struct sockaddr_in *address)
+{
+    static char port[8];
+    (void)snprintf(port, sizeof(port), "%u", ntohs(address->sin_port));
+    return port;
+}
+
+REPLACE(int, listen_at, const struct sockaddr_in *address, socklen_t bytes, int backlog,
+        int *ret_fd)
+{
+    struct process *process = running_process();
+    *ret_fd = listen_with(listener_open(process->machine, process, name_of(address)));
+    return 0;
+}
+
+REPLACE(int, socket, void)
+{
+    return descriptor_open((struct descriptor){.kind = SOCKET});
+}
+
+REPLACE(int, connect, int fd, const struct sockaddr_in *address)
+{
+    struct descriptor *descriptor = descriptor_of(fd);
+    descriptor->stream = stream_connect(&machines[ntohs(address->sin_port) % 10], name_of(address));
+    descriptor->stream->observer = (struct observer){on_change, descriptor};
+    return fail_with(EINPROGRESS);
+}
+
 /* Clients come from a few loopback addresses. */
 REPLACE(int, accept4, int listen_fd, struct sockaddr_in *ret_address)
 {
@@ -273,16 +306,21 @@ REPLACE(int, accept4, int listen_fd, struct sockaddr_in *ret_address)
     int fd = descriptor_open((struct descriptor){.kind = SOCKET, .stream = stream});
     stream->owner = running_process();
     stream->observer = (struct observer){on_change, descriptor_of(fd)};
+    if (!ret_address)
+        return fd;
     *ret_address = (struct sockaddr_in){strcmp(stream->address, "admin") ? AF_INET : AF_UNIX};
     ret_address->sin_addr.s_addr = htonl(INADDR_LOOPBACK + (uint32_t)random_below(4));
     return fd;
 }
 
-REPLACE(int, getsockopt, int fd, int level, int name, struct ucred *ret_peer)
+REPLACE(int, getsockopt, int fd, int level, int name, void *ret_value)
 {
-    if (level != SOL_SOCKET || name != SO_PEERCRED)
+    if (level == SOL_SOCKET && name == SO_PEERCRED)
+        *(struct ucred *)ret_value = (struct ucred){.pid = PROCESS_ID, .uid = 0};
+    else if (level == SOL_SOCKET && name == SO_ERROR)
+        *(int *)ret_value = descriptor_of(fd)->stream->is_connected ? 0 : ECONNREFUSED;
+    else
         return fail_with(ENOPROTOOPT);
-    *ret_peer = (struct ucred){.pid = PROCESS_ID, .uid = 0};
     return 0;
 }
 

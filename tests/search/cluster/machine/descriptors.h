@@ -1,4 +1,4 @@
-/* epoll, eventfd, signalfd, the log and the sockets of the front ends, all in memory. Their numbers lie above
+/* epoll, eventfd, signalfd, the log and the sockets, all in memory. Their numbers lie above
  * those of real files. */
 #pragma once
 

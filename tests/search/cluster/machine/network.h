@@ -1,5 +1,5 @@
 /* Byte streams that behave like TCP: a link that is cut delays bytes, and loses none. nng, the sockets of the
- * front ends and the clients all use them. */
+ * daemons and the clients all use them. */
 #pragma once
 
 #include "common/buffer.h"

@@ -1,4 +1,4 @@
-/* Replaces nng's byte streams, so that all of common/bus runs. The last digit of a port names its machine. */
+/* Replaces nng's byte streams within a machine, so that all of common/bus runs. */
 #include "tests/search/cluster/machine/network.h"
 
 #include <nng/nng.h>
@@ -133,10 +133,7 @@ int nng_stream_listener_listen(nng_stream_listener *listener)
 void nng_stream_dialer_dial(nng_stream_dialer *dialer, nng_aio *aio)
 {
     struct endpoint *endpoint = &dialer->endpoint;
-    const char *url = endpoint->url;
-    struct machine *to =
-        strncmp(url, "ipc", 3) ? &machines[url[strlen(url) - 1] - '0'] : running_process()->machine;
-    endpoint->stream = stream_connect(to, url);
+    endpoint->stream = stream_connect(running_process()->machine, endpoint->url);
     endpoint->stream->observer = (struct observer){advance, endpoint};
     begin(endpoint, DIAL, aio);
 }
@@ -144,7 +141,7 @@ void nng_stream_dialer_dial(nng_stream_dialer *dialer, nng_aio *aio)
 int nng_stream_get_uint64(nng_stream *stream, const char *name, uint64_t *ret_pid)
 {
     *ret_pid = PROCESS_ID;
-    return strncmp(stream->endpoint.stream->address, "ipc", 3) ? NNG_ENOTSUP : 0;
+    return 0;
 }
 
 int nng_aio_alloc(nng_aio **ret_aio, void (*callback)(void *), void *argument)
@@ -176,12 +173,10 @@ void nng_stream_close(nng_stream *stream) { endpoint_close(&stream->endpoint); }
 void nng_stream_free(nng_stream *stream) { endpoint_free(stream); }
 
 int nng_stream_dialer_alloc(nng_stream_dialer **dialer, const char *url) { return !(*dialer = endpoint_new(url)); }
-int nng_stream_dialer_set_bool(nng_stream_dialer *dialer, const char *name, bool value) { return 0; }
 void nng_stream_dialer_close(nng_stream_dialer *dialer) { endpoint_close(&dialer->endpoint); }
 void nng_stream_dialer_free(nng_stream_dialer *dialer) { endpoint_free(dialer); }
 
 int nng_stream_listener_alloc(nng_stream_listener **listener, const char *url) { return !(*listener = endpoint_new(url)); }
-int nng_stream_listener_set_bool(nng_stream_listener *listener, const char *name, bool value) { return 0; }
 void nng_stream_listener_accept(nng_stream_listener *listener, nng_aio *aio) { begin(&listener->endpoint, ACCEPT, aio); }
 void nng_stream_listener_close(nng_stream_listener *listener) { endpoint_close(&listener->endpoint); }
 void nng_stream_listener_free(nng_stream_listener *listener) { endpoint_free(listener); }
