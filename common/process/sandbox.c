@@ -48,10 +48,12 @@ static const struct profile {
     {.name = "etcdd", .connects = true},
 };
 
-/* What libraries read: time zones, and the descriptors and limits of the process itself. */
+/* What libraries read: time zones, random bytes if they were built without getrandom, and the
+ * descriptors and limits of the process itself. */
 static const char *const readable[] = {"/usr",
                                        "/lib",
                                        "/lib64",
+                                       "/dev/urandom",
                                        "/etc/ld.so.cache",
                                        "/etc/localtime",
                                        "/etc/gnutls",

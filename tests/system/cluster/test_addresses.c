@@ -3,8 +3,10 @@
 
 #include "tests/support/harness/cluster.h"
 
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* ---- one machine ---- */
 
@@ -49,6 +51,29 @@ START_TEST(test_addresses_that_the_machine_has_can_be_used)
 }
 END_TEST
 
+START_TEST(test_addresses_without_a_host_include_ipv4)
+{
+    struct node node;
+    struct sockaddr_in raft = {AF_INET, htons(7001), {htonl(INADDR_LOOPBACK)}};
+    if (!network_enter())
+        return;
+    FILE *setting = fopen("/proc/sys/net/ipv6/bindv6only", "w");
+    if (!setting) { /* as in many containers */
+        perror("skipped: net.ipv6.bindv6only cannot be set");
+        return;
+    }
+    ck_assert(fputs("1", setting) >= 0 && !fclose(setting));
+    node_new_with(&node, &(struct node_options){.http_port = 8081, .raft_port = 7001});
+    snprintf(node.raft_address, sizeof(node.raft_address), "\":7001\"");
+    node_configure(&node, "insecure: true\n");
+    node_start(&node);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&raft, sizeof(raft)), 0);
+    close(fd);
+    node_free(&node);
+}
+END_TEST
+
 /* ---- a cluster ---- */
 
 /* Each node has one of the addresses of its name. Nobody has the second one of node1 and node2, so that
@@ -90,4 +115,4 @@ START_TEST(test_addresses_of_a_name_are_all_tried)
 END_TEST
 
 UNIT_MAIN("addresses", test_addresses_that_the_machine_has_can_be_used,
-          test_addresses_of_a_name_are_all_tried)
+          test_addresses_without_a_host_include_ipv4, test_addresses_of_a_name_are_all_tried)

@@ -3,7 +3,10 @@
  * operation that has completed. */
 #include "tests/unit/common/bus_fixture.h"
 
+#include "common/process/sandbox.h"
+
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <nng/nng.h>
 
 static _Thread_local nng_aio *cancelled;
@@ -52,4 +55,13 @@ START_TEST(test_bus_works_with_a_later_nng)
 }
 END_TEST
 
-UNIT_MAIN("bus_later_nng", test_bus_works_with_a_later_nng)
+/* An nng that was built for an old C library opens this when it starts, and panics if it cannot. */
+START_TEST(test_sandbox_lets_nng_read_random_bytes)
+{
+    struct error error = {""};
+    ck_assert_msg(!sandbox_enter("httpd", NULL, NULL, &error), "%s", error.text);
+    ck_assert_int_ge(open("/dev/urandom", O_RDONLY | O_CLOEXEC), 0);
+}
+END_TEST
+
+UNIT_MAIN("bus_later_nng", test_bus_works_with_a_later_nng, test_sandbox_lets_nng_read_random_bytes)
