@@ -145,8 +145,8 @@ bool bus_client_is_encrypted(const struct bus_client *client);
  * callbacks; on_down follows. */
 void bus_client_reset(struct bus_client *client);
 /* The negative errno of the last attempt to connect, or 0 if it succeeded. -ENXIO and -EAGAIN: the
- * host name was not found. -EKEYREJECTED: the server does not accept the key; this holds until
- * another attempt has a result. */
+ * host name was not found. -EKEYREJECTED: the server does not accept the key. -EPROTO: the
+ * negotiation of TLS has failed. These two hold until another attempt has a result. */
 int bus_client_dial_code(const struct bus_client *client);
 /* For how long the client has existed, without the time that it has waited for its first lookup. */
 uint64_t bus_client_tried_ms(const struct bus_client *client);

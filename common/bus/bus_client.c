@@ -492,11 +492,20 @@ static bool client_was_rejected(const struct bus_client *client, int damage)
            (!bus_stream_key(client->stream) && loop_timer_is_set(&client->hello_timer));
 }
 
+static int client_end_code(const struct bus_client *client, int damage)
+{
+    if (damage == FRAME_NOT_NEGOTIATED)
+        return -EPROTO;
+    if (!client_was_rejected(client, damage))
+        return 0;
+    return client->options.tls && client->options.tls->is_forbidden ? -EPROTO : -EKEYREJECTED;
+}
+
 static void client_on_end(void *context, int damage)
 {
     struct bus_client *client = context;
     uint64_t sent_position = bus_stream_stop_sending(client->stream);
-    client->dial_code = client_was_rejected(client, damage) ? -EKEYREJECTED : 0;
+    client->dial_code = client_end_code(client, damage);
     bus_stream_free(client->stream);
     client->stream = NULL;
     if (client->state >= CLIENT_UP)
@@ -545,8 +554,8 @@ static void client_on_dialled(void *context)
         return;
     loop_timer_cancel(client->options.loop, &client->dial_timer);
     if (!code) {
-        if (client->dial_code != -EKEYREJECTED) /* only the handshake can disprove it */
-            client->dial_code = 0;
+        if (client->dial_code != -EKEYREJECTED && client->dial_code != -EPROTO)
+            client->dial_code = 0; /* only the handshake can disprove those two */
         client_on_connected(client);
         return;
     }

@@ -270,6 +270,8 @@ static bool stream_receive(struct bus_stream *stream)
     stream->has_received = true;
     if (stream->session) {
         stream->damage = stream->options.tls->receive(stream->session, &stream->in);
+        if (stream->damage == FRAME_NOT_NEGOTIATED)
+            stream_flush(stream); /* the alert */
         stream->has_ended = stream->has_ended || stream->damage;
     }
     stream_process(stream);

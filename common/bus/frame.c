@@ -85,6 +85,7 @@ const char *frame_outcome_text(int outcome)
         [FRAME_BAD_CHECKSUM] = "wrong checksum",
         [FRAME_ENCRYPTED] = "encrypted, but this node has no cluster_key_file",
         [FRAME_NOT_ENCRYPTED] = "not encrypted with a key of cluster_key_file",
+        [FRAME_NOT_NEGOTIATED] = "TLS negotiation failed: check the crypto policy of both machines",
     };
-    return outcome >= 0 && outcome <= FRAME_NOT_ENCRYPTED ? texts[outcome] : "unknown";
+    return outcome >= 0 && outcome <= FRAME_NOT_NEGOTIATED ? texts[outcome] : "unknown";
 }

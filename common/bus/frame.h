@@ -52,8 +52,9 @@ enum frame_outcome {
     FRAME_BAD_VERSION,
     FRAME_BAD_LENGTH, /* the length of the body differs from the header */
     FRAME_BAD_CHECKSUM,
-    FRAME_ENCRYPTED,     /* but there are no keys */
-    FRAME_NOT_ENCRYPTED, /* or with an unknown key */
+    FRAME_ENCRYPTED,      /* but there are no keys */
+    FRAME_NOT_ENCRYPTED,  /* or with an unknown key */
+    FRAME_NOT_NEGOTIATED, /* the nodes have no algorithms for TLS in common */
 };
 
 void frame_encode_header(const struct frame *frame, uint8_t into[FRAME_HEADER_BYTES]);

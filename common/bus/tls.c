@@ -11,9 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Only one choice of each kind, so nothing can be downgraded. Signatures are not used, but GnuTLS
- * requires them. */
-#define PRIORITIES "NONE:+VERS-TLS1.3:+ECDHE-PSK:+GROUP-X25519:+AES-128-GCM:+AEAD:+SIGN-ALL"
+/* No choice is weaker than another, so nothing can be downgraded. P-256 is for crypto policies that
+ * forbid X25519, such as FIPS. A client sends a key share for both, so neither needs a further
+ * round trip. Signatures are not used, but GnuTLS requires them. */
+#define PRIORITIES                                                                                 \
+    "NONE:+VERS-TLS1.3:+ECDHE-PSK:+GROUP-X25519:+GROUP-SECP256R1:+AES-128-GCM:+AEAD:+SIGN-ALL"
 #define RECORD_BYTES_MAX (16u << 10) /* as TLS defines it */
 /* With a known key. Each needs 0.3 ms of processor time. Clients that are refused try again. All
  * members of a cluster can connect within one period. */
@@ -123,11 +125,12 @@ static int on_server_key(gnutls_session_t gnutls, const char *wanted, gnutls_dat
 
 /* ---- bytes ---- */
 
-/* A stranger gets no answer, not even a request for another elliptic curve. */
+/* A stranger gets no answer, not even a request for another elliptic curve. A server whose policy
+ * forbids the handshake may not learn who calls, and sends its alert to everyone. */
 static ssize_t on_push(gnutls_transport_ptr_t context, const void *bytes, size_t length)
 {
     struct session *session = context;
-    if (!session->public.is_key_named) {
+    if (!session->public.is_key_named && !session->tls->is_forbidden) {
         gnutls_transport_set_errno(session->gnutls, EACCES);
         return -1;
     }
@@ -150,6 +153,16 @@ static ssize_t on_pull(gnutls_transport_ptr_t context, void *into, size_t length
     return (ssize_t)length;
 }
 
+/* Whether the handshake has failed because of its algorithms, and not because of the key. */
+static bool has_no_agreement(const struct session *session, int code)
+{
+    if (code == GNUTLS_E_FATAL_ALERT_RECEIVED)
+        return gnutls_alert_get(session->gnutls) == GNUTLS_A_HANDSHAKE_FAILURE;
+    return session->tls->is_forbidden ||
+           (session->public.is_key_named &&
+            (code == GNUTLS_E_NO_COMMON_KEY_SHARE || code == GNUTLS_E_NO_CIPHER_SUITES));
+}
+
 static int shake_hands(struct session *session)
 {
     session->handshake_bytes += session->received->length;
@@ -157,7 +170,12 @@ static int shake_hands(struct session *session)
     session->public.is_ready = code == GNUTLS_E_SUCCESS;
     bool may_continue =
         code == GNUTLS_E_AGAIN && session->handshake_bytes <= LIMIT_GREETING_BYTES_MAX;
-    return session->public.is_ready || may_continue ? 0 : FRAME_NOT_ENCRYPTED;
+    if (session->public.is_ready || may_continue)
+        return 0;
+    if (!has_no_agreement(session, code))
+        return FRAME_NOT_ENCRYPTED;
+    (void)gnutls_alert_send(session->gnutls, GNUTLS_AL_FATAL, GNUTLS_A_HANDSHAKE_FAILURE);
+    return FRAME_NOT_NEGOTIATED;
 }
 
 /* GnuTLS returns GNUTLS_E_AGAIN when it has read everything, but also after a message that renews
@@ -200,13 +218,13 @@ static int session_send(struct tls_session *public, const struct buffer *bytes)
 
 /* ---- life ---- */
 
-/* Fails if the system's configuration of GnuTLS forbids one of the priorities. */
+/* Fails if the system's crypto policy forbids TLS 1.3 or the cipher. */
 static int prepare(struct error *error)
 {
     int code = priorities ? 0 : gnutls_priority_init(&priorities, PRIORITIES, NULL);
     if (code)
-        return error_set(error, -ENOTSUP, "cannot encrypt connections to other nodes: %s",
-                         gnutls_strerror(code));
+        return error_set(error, -ENOTSUP, "cannot encrypt connections to other nodes: %s (%s)",
+                         TLS_FORBIDDEN, gnutls_strerror(code));
     if (client_credentials)
         return 0;
     must(gnutls_psk_allocate_client_credentials(&client_credentials));
@@ -251,6 +269,26 @@ static void session_end(struct tls_session *public)
     free(session);
 }
 
+/* GnuTLS accepts priorities whose groups or key exchange the policy forbids, and may still list
+ * them. Only a handshake shows whether they work. */
+static bool can_shake_hands(void)
+{
+    static const struct cluster_keys any = {.count = 1};
+    const struct tls tls = {.keys = &any};
+    struct buffer to_client = {0}, to_server = {0}, plain = {0};
+    struct tls_session *client = session_begin(&tls, false, &to_client, &to_server);
+    struct tls_session *server = session_begin(&tls, true, &to_server, &to_client);
+    while (to_server.length && !session_receive(server, &plain) && !session_receive(client, &plain))
+        continue;
+    bool works = server->is_ready;
+    session_end(client);
+    session_end(server);
+    buffer_free(&to_client);
+    buffer_free(&to_server);
+    buffer_free(&plain);
+    return works;
+}
+
 int tls_open(struct tls *tls, const struct cluster_keys *keys, struct error *error)
 {
     *tls = (struct tls){.keys = keys,
@@ -258,5 +296,7 @@ int tls_open(struct tls *tls, const struct cluster_keys *keys, struct error *err
                         .receive = session_receive,
                         .send = session_send,
                         .end = session_end};
-    return prepare(error);
+    int code = prepare(error);
+    tls->is_forbidden = code || !can_shake_hands();
+    return code;
 }

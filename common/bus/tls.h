@@ -20,6 +20,9 @@
 /* The first byte that a client sends. Frames begin with another one. */
 #define TLS_FIRST_BYTE 0x16
 
+#define TLS_NEEDS "TLS 1.3 with ECDHE-PSK, AES-128-GCM, and X25519 or P-256"
+#define TLS_FORBIDDEN "the crypto policy of this machine must allow " TLS_NEEDS
+
 struct tls_session {
     struct cluster_key key;
     bool is_key_named; /* the client has named this key */
@@ -28,13 +31,15 @@ struct tls_session {
 
 struct tls {
     const struct cluster_keys *keys; /* may change at any time */
+    bool is_forbidden;               /* by the system's crypto policy: every handshake will fail */
 
     /* Begins a session. The client uses the first key. The session reads from `received`, and
      * appends what must be sent to `queued`. */
     struct tls_session *(*begin)(const struct tls *tls, bool is_server, struct buffer *received,
                                  struct buffer *queued);
     /* Processes all of `received`, and appends the decrypted bytes to `into`. Returns 0 or a
-     * frame_outcome, after which the session must be ended. */
+     * frame_outcome, after which the session must be ended. With FRAME_NOT_NEGOTIATED, `queued` has
+     * an alert that gives the other node the reason. */
     int (*receive)(struct tls_session *session, struct buffer *into);
     /* Encrypts the bytes. The session must be ready. Errors as above. */
     int (*send)(struct tls_session *session, const struct buffer *bytes);
@@ -48,5 +53,6 @@ struct tls {
 void tls_prove(const struct cluster_key *key, char ret_proof[TLS_PROOF_BYTES],
                uint8_t ret_hash[TLS_HASH_BYTES]);
 
-/* `keys` must remain valid. Errors: negative errno with a line. */
+/* `keys` must remain valid. `is_forbidden` alone is no error, because a single node needs no
+ * handshake. Errors: negative errno with a line. */
 int tls_open(struct tls *tls, const struct cluster_keys *keys, struct error *error);

@@ -24,6 +24,7 @@ static const struct {
 } phrases[] = {
     {"*the members_file of the leader does not list it*", reason_not_listed},
     {"*Key was rejected*", reason_key_rejected},
+    {"*TLS negotiation failed*", reason_tls_not_negotiated},
     {"unhealthy cluster: *", reason_unhealthy},
     {"the address belongs to another member*", reason_address_taken},
     {"the member is not a learner*", reason_not_learner},

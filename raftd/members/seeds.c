@@ -279,6 +279,8 @@ static void report_to_next_seed(struct seeds *seeds)
 /* The code for an error response to POST /join. */
 static const char *cause_of(const struct seeds *seeds, long status, const cJSON *problem)
 {
+    if (status == 502 && has_reason(problem, reason_tls_not_negotiated))
+        return reason_tls_not_negotiated;
     if (status == 502)
         return has_reason(problem, reason_key_rejected) ? reason_key_rejected
                                                         : reason_node_unreachable;

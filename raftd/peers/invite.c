@@ -101,6 +101,9 @@ static void on_deadline(void *context)
     int code = bus_client_dial_code(invitation->client);
     if (code == -EKEYREJECTED)
         snprintf(answer.reason, sizeof(answer.reason), sentence_key_rejected, invitation->address);
+    else if (code == -EPROTO)
+        snprintf(answer.reason, sizeof(answer.reason), sentence_tls_not_negotiated,
+                 invitation->address);
     else if (code)
         snprintf(answer.reason, sizeof(answer.reason), sentence_node_unreachable,
                  invitation->address,

@@ -11,6 +11,7 @@
  * A link that was replaced stays open as the spare until its calls have ended, or it is forgotten. */
 #include "raftd/peers/private.h"
 
+#include "common/bus/frame.h"
 #include "common/limits.h"
 #include "common/logger.h"
 
@@ -315,9 +316,16 @@ void peer_log_absence(struct peer *peer, uint64_t now_ms)
     int code = peer_dial_code(peer);
     if (peer_is_up(peer, CONTROL))
         peer->up_ms = now_ms;
-    if (!peer->up_ms || now_ms - peer->up_ms < PEERS_ABSENCE_MS || peer->refusal[0])
+    /* A machine gets another crypto policy while it is down, so that is worth a second line. */
+    bool is_due = peer->up_ms ? now_ms - peer->up_ms >= PEERS_ABSENCE_MS
+                              : code == -EPROTO && peer->absence_code != code;
+    if (!is_due || peer->refusal[0])
         return;
     peer->up_ms = 0;
+    peer->absence_code = code;
+    const char *reason = code == -EPROTO ? frame_outcome_text(FRAME_NOT_NEGOTIATED)
+                         : code          ? strerror(-code)
+                                         : "no answer";
     logger_warning("member_unreachable", "node_id=%s address=%s reason=\"%s\"", peer->id,
-                   peer->address, code ? strerror(-code) : "no answer");
+                   peer->address, reason);
 }

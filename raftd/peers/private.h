@@ -55,6 +55,7 @@ struct peer {
     char refusal[128];                     /* the last reason; each is logged once */
     /* When `control` was last connected; 0: its absence was logged. */
     uint64_t up_ms;
+    int absence_code; /* the dial code that was last logged */
     uint64_t
         broken_ms; /* when `control` was lost or fell silent; 0: it is connected, or the process has ended */
     unsigned slow_pings; /* in a row, up to PEERS_FAR_PINGS */

@@ -238,6 +238,9 @@ foreach name : ['Restore', 'Recover', 'Shell', 'Places']
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+test('crypto_policies', find_program('cluster/crypto_policies.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
 foreach name : ['Bootstrap', 'Seeds', 'Files']
   test('formation_' + name.to_lower(), find_program('cluster/formation.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])
@@ -262,7 +265,7 @@ new_node = find_program('operation/new_node.py')
 some_states = []
 foreach state : ['without_directory_by_flags', 'stopped_with_environment', 'running_with_flags', 'owner_of_tls_key',
     'init_copied_without_modes', 'one_of_all_seeds_is_silent', 'other_list', 'wrong_key_with_tokens', 'wrong_ca', 'wrong_name',
-    'http_seeds', 'no_bootstrap', 'unlisted', 'learner', 'removed', 'empty_beside_survivor', 'planted_start',
+    'other_curve', 'http_seeds', 'no_bootstrap', 'unlisted', 'learner', 'removed', 'empty_beside_survivor', 'planted_start',
     'owner_of_configuration', 'backup_dir_is_missing', 'certificate_of_another', 'store_in_use']
   some_states += 'NewNode.test_' + state
 endforeach

@@ -4,6 +4,8 @@
 #include "common/config/config.h"
 #include "deploy/admin/base/findings.h"
 
+#define CRYPTO_POLICY "security.md#crypto-policies"
+
 struct doctor {
     const struct config *config;
     bool is_new;      /* no node was started in the data directory */
@@ -24,6 +26,7 @@ void check_repairs(struct doctor *doctor);
 void check_disk(struct doctor *doctor);
 void check_ports(struct doctor *doctor);
 void check_machine(struct doctor *doctor);
+void check_crypto_policy(struct doctor *doctor); /* prints only a warning or a problem */
 void check_names(struct doctor *doctor);
 void check_node(struct doctor *doctor);
 void check_quota(struct doctor *doctor);

@@ -3,6 +3,7 @@
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/user.h"
 
+#include "common/bus/tls.h"
 #include "common/clock.h"
 #include "common/config/members_file.h"
 #include "common/config/moment.h"
@@ -54,8 +55,11 @@ static void report_stranger(const struct config *config, const char *id, const c
     else
         finding_problem(
             "troubleshooting.md#unreachable-member",
-            "%s runs, but refuses this node: the log says why (member_refuses). Often the "
+            "%s runs, but refuses this node: the log says why (member_refuses, "
+            "member_unreachable). Often the "
             "cluster_key_file differs" THEN
+            "If the log says that the TLS negotiation failed, compare the crypto policies of both "
+            "machines instead." THEN
             "If it was restored or recovered, it is another cluster. To keep that one, start no "
             "further old member, and move the data directory of this node away.",
             id);
@@ -127,6 +131,20 @@ bool members_have_leader(const struct config *config)
     }
     fetched_free(&members);
     return has_leader;
+}
+
+/* Only a warning if the node can start, because a single node needs no handshake. */
+void check_crypto_policy(struct doctor *doctor)
+{
+    struct tls tls;
+    struct error error = {""};
+    if (!doctor->config->cluster_key_file[0])
+        return;
+    if (tls_open(&tls, NULL, &error))
+        finding_problem(CRYPTO_POLICY, "%s", error.text);
+    else if (tls.is_forbidden)
+        finding_warning("this node cannot connect to others: " TLS_FORBIDDEN THEN
+                        "See deploy/docs/" CRYPTO_POLICY " in the manual.");
 }
 
 /* ---- seeds ---- */

@@ -120,6 +120,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"ports", check_ports},
         {"memory", check_machine},
         {"key", .shared = files_check_keys},
+        {"key", check_crypto_policy},
         {"certificate", .shared = files_check_certificate},
         {"identity", .shared = files_check_identity},
         {"names", check_names},

@@ -1,5 +1,6 @@
 /* Asks the running node why it is not ready. Its response is meant for any client, so the advice here
  * adds the steps for the operator of this node. */
+#include "common/bus/tls.h"
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "deploy/admin/base/fetch.h"
@@ -73,6 +74,8 @@ static const struct advice
     for_see_seeds = {NEW_NODE, THEN "The lines about the seeds, below, say what to do.", LACKS_DATA},
     for_copy_key = {NEW_NODE, THEN "Copy the cluster_key_file of a member to this node, and restart it.",
         LACKS_DATA},
+    for_crypto_policy = {CRYPTO_POLICY, THEN "Let both allow " TLS_NEEDS ", with the same curve. Then restart "
+        "the node whose policy has changed.", LACKS_DATA},
     for_open_port = {NEW_NODE, THEN "The members must reach this node at that address. Open the port in "
         "the firewall, or correct raft_addr and raft_advertise_addr and restart the node.", LACKS_DATA},
     for_displaced = {REPLACE, "", LACKS_DATA},

@@ -3,6 +3,7 @@ import ssl
 import subprocess
 import tempfile
 import urllib.request
+import zlib
 
 
 def issue(folder, name, *options):
@@ -43,3 +44,16 @@ class Pki:
         """Those of a node whose clients need mTLS."""
         return {"tls_cert": self.server_cert, "tls_key": self.server_key, "tls_ca": self.ca, "tls_client_ca": self.ca,
                 "etcd_trust_client_ca": "true"}
+
+
+def policy(folder, *lines):
+    """The environment in which GnuTLS has this crypto policy."""
+    text = "".join(f"{line}\n" for line in lines)
+    path = folder / f"policy-{zlib.crc32(text.encode())}"
+    path.write_text(text)
+    return {"GNUTLS_SYSTEM_PRIORITY_FILE": str(path)}
+
+
+def policy_without(folder, *algorithms):
+    """An algorithm looks like "cipher = AES-128-GCM"."""
+    return policy(folder, "[overrides]", *(f"tls-disabled-{each}" for each in algorithms))

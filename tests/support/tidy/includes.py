@@ -86,7 +86,7 @@ ALLOWED = {
     "deploy/admin/base": ["deploy/launch", *COMMON, CONTRACTS],
     "deploy/admin/node": ["deploy/admin/base", "deploy/launch", *COMMON, CONTRACTS,
                           "httpd/http", "raftd/disk"],  # the readers of TLS files and of hard_state
-    "deploy/admin/doctor": ADMIN,
+    "deploy/admin/doctor": ["common/bus", *ADMIN],
     "deploy/admin/init": ["common", "common/config", CONTRACTS],
     MIGRATION: ADMIN,
     f"{MIGRATION}/etcd": ["deploy/admin/base", "common", "httpd/etcd/codec"],

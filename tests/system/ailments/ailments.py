@@ -264,5 +264,5 @@ WITHOUT_ROW = {
     "it precedes the state of repairing": "credentials_outdated",
     "it is the error of one request":
         """cluster_without_leader needs_https needs_http certificate_refused not_listed node_unreachable key_rejected
-        unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy""",
+        tls_not_negotiated unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy""",
 }

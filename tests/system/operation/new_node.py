@@ -16,7 +16,7 @@ import unittest
 
 from support.lib.cluster import Cluster
 from support.lib.node import new_secret, output_of
-from support.lib.pki import issue
+from support.lib.pki import issue, policy_without
 from support.lib.ports import free_port, port_of
 from support.lib.process import Process
 from support.lib.testing import run_tests
@@ -226,6 +226,16 @@ def other_list(scene):
 def wrong_key(scene, **settings):
     scene.node(**settings).start()
     scene.node(**settings, cluster_key_file=new_secret(BUILD, "key", scene.folder / "other.key")).spawn()
+
+
+def other_curve(scene):
+    scene.node(environment=policy_without(scene.folder, "group = GROUP-X25519")).start()
+    scene.node(environment=policy_without(scene.folder, "group = GROUP-SECP256R1")).spawn()
+
+
+def lift_policy(scene):
+    scene.patient.environment = {}
+    restart(scene.patient)
 
 
 def wrong_ca(scene):
@@ -469,6 +479,7 @@ STATES = {
     "wrong_key": (wrong_key, ["Copy the cluster_key_file of a member"], copy_key),
     "wrong_key_with_tokens": (lambda scene: wrong_key(scene, **secrets(scene)),
                               ["Copy the cluster_key_file of a member"], copy_key),
+    "other_curve": (other_curve, ["TLS negotiation failed", "Let both allow", "crypto-policies"], lift_policy),
     "wrong_ca": (wrong_ca, [SEE_SEEDS, "Set tls_ca to"], lambda scene: restart(scene.patient, **scene.tls())),
     "wrong_name": (wrong_name, [SEE_SEEDS, "Give that node a certificate for this name"], new_certificate),
     "http_seeds": (wrong_scheme(True), [SEE_SEEDS, "use https://", "Correct seeds"], correct_seeds),

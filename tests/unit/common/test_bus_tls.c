@@ -279,6 +279,119 @@ START_TEST(test_bus_tls_reads_on_when_the_session_keys_change)
 }
 END_TEST
 
+/* ---- curves ---- */
+
+#define WITH_GROUPS(groups) "NONE:+VERS-TLS1.3:+ECDHE-PSK:+AES-128-GCM:+AEAD:+SIGN-ALL:" groups
+
+/* The first is what release 0.7 offers. */
+static const struct {
+    const char *priorities;
+    int outcome;
+} offers[] = {
+    {WITH_GROUPS("+GROUP-X25519"), 0},
+    {WITH_GROUPS("+GROUP-SECP256R1"), 0},
+    {WITH_GROUPS("+GROUP-SECP384R1"), FRAME_NOT_NEGOTIATED},
+};
+
+static struct buffer to_raw, from_raw;
+static char key_name[64];
+
+static ssize_t raw_push(gnutls_transport_ptr_t session, const void *bytes, size_t length)
+{
+    (void)session;
+    buffer_append(&from_raw, bytes, length);
+    return (ssize_t)length;
+}
+
+static ssize_t raw_pull(gnutls_transport_ptr_t session, void *into, size_t length)
+{
+    if (!to_raw.length) {
+        gnutls_transport_set_errno(session, EAGAIN);
+        return -1;
+    }
+    length = length < to_raw.length ? length : to_raw.length;
+    memcpy(into, to_raw.bytes, length);
+    to_raw.length -= length;
+    memmove(to_raw.bytes, to_raw.bytes + length, to_raw.length);
+    return (ssize_t)length;
+}
+
+static gnutls_session_t memory_session(unsigned flags, const char *priorities, void *credentials)
+{
+    gnutls_session_t session = raw_session(-1, flags, priorities, GNUTLS_CRD_PSK, credentials);
+    gnutls_transport_set_ptr(session, session);
+    gnutls_transport_set_push_function(session, raw_push);
+    gnutls_transport_set_pull_function(session, raw_pull);
+    buffer_free(&to_raw);
+    buffer_free(&from_raw);
+    return session;
+}
+
+static int note_name(gnutls_session_t session, const char *name, gnutls_datum_t *ret_key)
+{
+    (void)snprintf(key_name, sizeof(key_name), "%s", name);
+    return any_name(session, name, ret_key);
+}
+
+static void expect_as_client(const char *priorities, int outcome)
+{
+    gnutls_psk_server_credentials_t credentials;
+    struct buffer plain = {0};
+    gnutls_psk_allocate_server_credentials(&credentials);
+    gnutls_psk_set_server_credentials_function(credentials, note_name);
+    gnutls_session_t raw = memory_session(GNUTLS_SERVER, priorities, credentials);
+    struct tls_session *session = client_tls.begin(&client_tls, false, &from_raw, &to_raw);
+    int code = gnutls_handshake(raw);
+    if (code != GNUTLS_E_AGAIN)
+        gnutls_alert_send_appropriate(raw, code);
+    ck_assert_int_eq(client_tls.receive(session, &plain), outcome);
+    ck_assert_int_eq(session->is_ready, !outcome);
+    client_tls.end(session);
+    buffer_free(&plain);
+    gnutls_deinit(raw);
+    gnutls_psk_free_server_credentials(credentials);
+}
+
+/* The client uses the name of the server's key, and a key that consists of `key_byte`. */
+static void expect_as_server(const char *priorities, uint8_t key_byte, int outcome, int raw_code)
+{
+    gnutls_psk_client_credentials_t credentials;
+    struct cluster_keys keys = keys_of(key_byte, 0);
+    gnutls_datum_t key = {keys.list[0].bytes, CLUSTER_KEY_BYTES};
+    struct buffer plain = {0};
+    gnutls_psk_allocate_client_credentials(&credentials);
+    gnutls_psk_set_client_credentials(credentials, key_name, &key, GNUTLS_PSK_KEY_RAW);
+    gnutls_session_t raw = memory_session(GNUTLS_CLIENT, priorities, credentials);
+    struct tls_session *session = client_tls.begin(&client_tls, true, &from_raw, &to_raw);
+    ck_assert_int_eq(gnutls_handshake(raw), GNUTLS_E_AGAIN);
+    ck_assert_int_eq(client_tls.receive(session, &plain), outcome);
+    ck_assert_int_eq(gnutls_handshake(raw), raw_code);
+    client_tls.end(session);
+    buffer_free(&plain);
+    gnutls_deinit(raw);
+    gnutls_psk_free_client_credentials(credentials);
+}
+
+/* A wrong key gets no answer, and is the reason even if the curves differ, too. */
+START_TEST(test_bus_tls_agrees_on_a_curve_in_one_round_trip)
+{
+    client_keys = keys_of(1, 0);
+    ck_assert_int_eq(tls_open(&client_tls, &client_keys, NULL), 0);
+    ck_assert(!client_tls.is_forbidden);
+    for (unsigned i = 0; i < sizeof(offers) / sizeof(*offers); i++) {
+        int outcome = offers[i].outcome;
+        expect_as_client(offers[i].priorities, outcome);
+        expect_as_server(offers[i].priorities, 1, outcome,
+                         outcome ? GNUTLS_E_FATAL_ALERT_RECEIVED : 0);
+        expect_as_server(offers[i].priorities, 2, FRAME_NOT_ENCRYPTED, GNUTLS_E_AGAIN);
+    }
+    buffer_free(&to_raw);
+    buffer_free(&from_raw);
+}
+END_TEST
+
+/* ---- strangers ---- */
+
 static int stranger_connect(void)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -411,7 +524,7 @@ UNIT_MAIN("bus_tls", test_bus_tls_carries_calls, test_bus_tls_accepts_every_key_
           test_bus_tls_server_without_a_key_says_what_is_missing, test_bus_tls_carries_large_frames,
           test_bus_tls_carries_many_small_frames, test_bus_tls_vanished_server_ends_calls,
           test_bus_tls_reads_on_when_the_session_keys_change,
-          test_bus_tls_strangers_are_disconnected, test_bus_tls_key_changes_without_losing_calls,
-          test_bus_tls_removed_key_ends_connections,
+          test_bus_tls_agrees_on_a_curve_in_one_round_trip, test_bus_tls_strangers_are_disconnected,
+          test_bus_tls_key_changes_without_losing_calls, test_bus_tls_removed_key_ends_connections,
           test_bus_tls_rejection_holds_until_the_next_result,
           test_bus_tls_tells_which_calls_were_not_sent)

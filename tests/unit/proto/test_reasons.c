@@ -17,6 +17,7 @@ struct pin {
 static const struct pin frozen[] = {
     {BECAUSE(not_listed), "the members_file of the leader does not list it"},
     {BECAUSE(key_rejected), "Key was rejected"},
+    {BECAUSE(tls_not_negotiated), "TLS negotiation failed"},
     {BECAUSE(unhealthy), "unhealthy cluster: ", AT_THE_START},
     {BECAUSE(address_taken), "the address belongs to another member", AT_THE_START},
     {BECAUSE(not_learner), "the member is not a learner", AT_THE_START},
