@@ -149,10 +149,15 @@ UNUSED static void check_state(struct store *store)
     ck_assert_int_eq(store_verify(store, report, NULL), 0);
 }
 
+/* Byte i is seed + 7 * i + i / 256. It is copied from a table, because the sanitizers would check each
+ * byte of a loop. As 7 * 183 is 1 modulo 256, the multiples of 7 reach x at 183 * x. */
 UNUSED static void fill_value(uint8_t *value, size_t bytes, uint32_t seed)
 {
-    for (size_t i = 0; i < bytes; i++)
-        value[i] = (uint8_t)(seed + i * 7 + (i >> 8));
+    static uint8_t multiples[512];
+    for (unsigned i = 0; !multiples[511]; i++)
+        multiples[i] = (uint8_t)(i * 7);
+    for (size_t at = 0; at < bytes; at += 256, seed++)
+        memcpy(value + at, multiples + seed * 183 % 256, bytes - at < 256 ? bytes - at : 256);
 }
 
 UNUSED static uint8_t value[50000];

@@ -439,8 +439,10 @@ START_TEST(test_etcd_watch_of_a_slow_reader)
     HTTP2_WAIT_FOR(&client, call.answer.length > (size_t)EVENTS_COUNT * EVENT_BYTES * 4 / 3 &&
                                 memmem(call.answer.bytes, call.answer.length, last, strlen(last)));
     buffer_append(&call.answer, "", 1);
-    for (const char *at = (const char *)call.answer.bytes; (at = strstr(at, part)); at++)
-        ck_assert_uint_eq(strtoull(at + strlen(part), NULL, 10), ++revision);
+    /* AddressSanitizer would measure all the rest of the text in each call of strstr. */
+    for (const char *at = (const char *)call.answer.bytes; (at = strchr(at, '"')); at++)
+        if (!strncmp(at, part, strlen(part)))
+            ck_assert_uint_eq(strtoull(at + strlen(part), NULL, 10), ++revision);
     ck_assert_uint_eq(revision, APPLIED + EVENTS_COUNT);
     end_step();
     close_fixture();
