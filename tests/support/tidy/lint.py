@@ -4,12 +4,14 @@
 usage: lint.py SOURCE_ROOT BUILD_ROOT [COMMIT]
 
 With COMMIT, it checks only the new files that differ from that commit, which takes seconds instead of minutes.
-With a commit in $CONURE_BASE, that applies only to the static analyzer of clang-tidy, which takes most of the time.
+With a commit in $CONURE_BASE, that applies only to clang-tidy, which takes most of the time.
 README.md lists the linters and their settings. Git knows which files are new, so this fails in a folder that is not a
 complete clone.
 """
 
 import concurrent.futures
+import contextlib
+import functools
 import json
 import os
 import re
@@ -59,9 +61,37 @@ def changed_since(root, commit, files):
     return sorted(set(files) & set(changed))
 
 
+def needs_everything(root, base):
+    return not base or git(root, "diff", "--name-only", "-G^[^#]", base, ".clang-tidy")
+
+
+@functools.cache
+def includes(root, path):
+    with contextlib.suppress(FileNotFoundError), open(os.path.join(root, path)) as file:  # or it is generated
+        return re.findall(r'^#\s*include "(.*)"', file.read(), re.MULTILINE)
+    return []
+
+
+def with_includes(root, path):
+    found = [path]
+    for each in found:
+        found += set(includes(root, each)) - set(found)
+    return set(found)
+
+
+def to_check(root, base, files):
+    """The C files that have changed, or that include a changed one of `files`, also indirectly. A header that none of
+    them includes is checked by itself."""
+    changed = set(files if needs_everything(root, base) else changed_since(root, base, files))
+    sources = {path: with_includes(root, path) for path in files if path.endswith(".c")}
+    alone = changed.difference(*sources.values())
+    return ([path for path, texts in sources.items() if texts & changed]
+            + [path for path in sorted(alone) if path.endswith(".h")])
+
+
 def to_analyze(root, base, files):
     """The C files whose code or whose own header has changed. A new name or a new include is no such change."""
-    if not base or git(root, "diff", "--name-only", "-G^[^#]", base, ".clang-tidy"):
+    if needs_everything(root, base):
         return files
     changed = git(root, "diff", "--name-only", "--find-renames", "-G^([^#]|#[^i]|#if)", base)
     changed += git(root, "ls-files", "--others", "--exclude-standard")
@@ -112,15 +142,16 @@ def main():
     root, build = map(os.path.abspath, sys.argv[1:3])
     files = new_files(root)
     headers = "|".join(re.escape(path) for path in files if path.endswith(".h"))
+    base = sys.argv[3] if sys.argv[3:] else os.environ.get("CONURE_BASE")
+    sources = to_check(root, base, files)
     if sys.argv[3:]:
-        files = changed_since(root, sys.argv[3], files)
+        files = changed_since(root, base, files)
     database = tempfile.TemporaryDirectory(prefix="conure-lint-")
     write_database(build, database.name)
     # The analyzer ignores -Werror, and a file must get the same result without it.
     tidy = ["clang-tidy", "--quiet", "--extra-arg=-Wno-error", "-p", database.name,
             f"--header-filter=/({headers or 'none'})$"]
-    sources = [path for path in files if path.endswith(".c")]
-    analyzed = to_analyze(root, os.environ.get("CONURE_BASE"), sources)
+    analyzed = to_analyze(root, base, sources)
     commands = [[*tidy, path] for path in analyzed]
     commands += [[*tidy, "--checks=-clang-analyzer-*", path] for path in sources if path not in analyzed]
     python = [path for path in files if path.endswith(".py")]
@@ -130,7 +161,8 @@ def main():
     with database, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = [output for output in pool.map(lambda command: run(root, command), commands) if output]
     print(*found, sep="\n")
-    print(f"{len(files)} new files, {len(analyzed)} analyzed, {len(commands)} commands, {len(found)} of them failed")
+    print(f"{len(files)} new files, {len(sources)} for clang-tidy, {len(analyzed)} analyzed, {len(commands)} commands, "
+          f"{len(found)} of them failed")
     sys.exit(1 if found else 0)
 
 

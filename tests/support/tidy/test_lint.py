@@ -31,10 +31,14 @@ BAD = {"app/unused.js": ("const unused = 1;\n", "no-unused-vars"),
        "app/wrong.py": ("import old\ncount: int = ''\n", "assignment")}
 CHANGES = """set -e
 for name in same.c old.c code.c header.c header.h .clang-tidy; do seq -f "$name %g" 20 > $name; done
+for name in inner.h outer.h alone.h unchanged.h old.h; do echo "// $name" > $name; done
+echo '#include "inner.h"' >> outer.h
+printf '#include "%s"\\n' outer.h generated.h > indirect.c
+printf '#include "%s"\\n' unchanged.h old.h >> same.c
 git init -q && git add -A && git -c user.name=t -c user.email=t commit -qm t
 git mv old.c moved.c && echo '#include "a.h"' >> moved.c
 echo 'int a;' | tee -a code.c > new.c
-echo '#define A 1' >> header.h
+echo '#define A 1' | tee -a header.h inner.h alone.h >> old.h
 """
 
 
@@ -59,9 +63,22 @@ class Linters(unittest.TestCase):
             self.assertRegex(found, rf"{re.escape(name)}[:(]\d.*{error}")
         self.assertNotIn("app/old", found)
 
-    def test_analyzer_gets_the_changed_code(self):
+    def changed_clone(self):
         root = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-lint-"))
         subprocess.run(CHANGES, shell=True, cwd=root, check=True, env={"PATH": os.environ["PATH"]})
+        return root
+
+    def test_clang_tidy_gets_all_that_a_change_reaches(self):
+        root = self.changed_clone()
+        checked = ["moved.c", "code.c", "new.c", "indirect.c", "alone.h"]
+        files = ["same.c", *checked, "inner.h", "outer.h", "unchanged.h"]
+        self.assertEqual(lint.to_check(root, "HEAD", files), checked)
+        self.assertEqual(lint.to_check(root, "", files), ["same.c", *checked])
+        pathlib.Path(root, ".clang-tidy").write_text("Checks: '*'\n")
+        self.assertEqual(lint.to_check(root, "HEAD", files), ["same.c", *checked])
+
+    def test_analyzer_gets_the_changed_code(self):
+        root = self.changed_clone()
         files = ["same.c", "moved.c", "code.c", "header.c", "new.c"]
         self.assertEqual(lint.to_analyze(root, "HEAD", files), files[2:])
         self.assertEqual(lint.to_analyze(root, "", files), files)
