@@ -16,6 +16,8 @@ jobs:
       image: debian:${{ inputs.debian }}
       # Tests create namespaces and mounts, and need a real file system and a process 1 that waits for orphans.
       options: --privileged --init --shm-size=2g --volume=/tmp --volume=/var/tmp --volume=/var/lib/containers
+    env:
+      CCACHE_DEPEND: 1 # a miss then does not run the preprocessor twice
     steps:
       - name: Install what the checkout needs
         run: |

@@ -12,7 +12,7 @@ jobs:
       matrix:
         debian: ['12', '13']
         # test_run compares this list with tests/support/run/parts.py.
-        part: [lint, unit_sanitized, search, system, console, other_release, quick, faults, load, bench, models, memtable, mutants,
+        part: [lint, unit_sanitized, search, system, console, quick, other_release, faults, load, bench, models, memtable, mutants,
                analyzer, fuzzers, threads, sanitizers, scripts, programs, packages, kernels]
     uses: ./.github/workflows/debian.yml
     with:

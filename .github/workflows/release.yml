@@ -6,7 +6,14 @@ on:
 permissions:
   contents: read
 jobs:
+  other_release:
+    uses: ./.github/workflows/debian.yml
+    with:
+      name: other_release
+      debian: '12'
+      run: sh deploy/test.sh --only other_release
   release:
+    needs: other_release
     uses: ./.github/workflows/debian.yml
     with:
       name: release

@@ -6,7 +6,7 @@ endforeach
 
 foreach name : ['Results', 'OlderStoraged', 'Interruptions', 'Shortage']
   test('etcd_ranges_' + name.to_lower(), find_program('etcd_ranges.py'), suite: ['integration', 'etcd_ranges', 'heavy'],
-    timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
+    timeout: 300, priority: 10, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
 foreach name : ['Sizes', 'History']
@@ -34,5 +34,5 @@ test('etcd_auth_nightly', find_program('etcd_auth.py'), suite: 'nightly', timeou
 test('etcd_auth', find_program('etcd_auth.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
-test('etcdctl_members', find_program('etcd_members.py'), suite: 'integration', timeout: 300, depends: binaries,
+test('etcdctl_members', find_program('etcd_members.py'), suite: 'integration', timeout: 300, priority: 10, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})

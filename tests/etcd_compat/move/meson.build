@@ -3,9 +3,9 @@ test('move', find_program('basics.py'), suite: ['integration', 'move'], timeout:
   args: [meson.project_build_root()])
 test('move_checks', find_program('checks.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
   args: [meson.project_build_root()])
-test('move_owners', find_program('owners.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
+test('move_owners', find_program('owners.py'), suite: ['integration', 'move'], timeout: 300, priority: 50, depends: binaries,
   args: [meson.project_build_root()])
-test('move_standbys', find_program('standbys.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
+test('move_standbys', find_program('standbys.py'), suite: ['integration', 'move'], timeout: 300, priority: 50, depends: binaries,
   args: [meson.project_build_root(), 'Refusals', 'BeforeTheStop', 'AfterTheStop', 'OneCopy'], priority: 50)
 test('move_limits', find_program('standbys.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
   args: [meson.project_build_root(), 'Slow'])

@@ -1,12 +1,12 @@
 # Every name that a release had still exists. See names.py.
-test('names', find_program('names.py'), suite: ['integration', 'quick'], timeout: 120, depends: binaries,
+test('names', find_program('names.py'), suite: ['integration', 'quick'], timeout: 120, priority: 10, depends: binaries,
   args: [meson.project_build_root()])
 # The previous release restores the backups of this one correctly, or refuses them.
 test('restore_by_previous', find_program('../previous_release.sh'), suite: ['nightly', 'faults'],
   timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), find_program('previous.py').full_path(), meson.project_build_root()])
 # The data directories and backups of the releases can still be used.
-test('released_files', find_program('files.py'), suite: ['integration', 'heavy'], timeout: 120, depends: binaries,
+test('released_files', find_program('files.py'), suite: ['integration', 'heavy'], timeout: 120, priority: 10, depends: binaries,
   args: [meson.project_build_root()])
 # No program replaces a function of the C library.
 paths = []

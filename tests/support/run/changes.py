@@ -1,7 +1,7 @@
 """Finds the base of a change: a commit that is known to be good, so that only what differs from it needs every check.
 
-That is the newest ancestor that has passed --all on this machine, or else the last release. A clone cannot tell which
-of its commits are new, so no branch counts as good.
+For each part, that is the newest ancestor on which it has passed on this machine, or else the last release. A clone
+cannot tell which of its commits are new, so no branch counts as good.
 """
 import contextlib
 import os
@@ -9,7 +9,7 @@ import pathlib
 import re
 import subprocess
 
-PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "conuredb/passed")
+PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "conuredb/passed-parts")
 
 
 def git(*arguments):
@@ -25,10 +25,10 @@ def commit_of(name):
     return (git("rev-parse", "--verify", f"{name}^{{commit}}") or [None])[0]
 
 
-def find_base():
+def find_base(part):
     """None if no good commit is known."""
     releases = re.findall(r"^## .*, ([0-9a-f]{7,})\)", pathlib.Path("deploy/CHANGELOG.md").read_text(), re.MULTILINE)
-    good = (*releases, *(path.name for path in PASSED.glob("*")))
+    good = (*releases, *(path.name for path in PASSED.glob(f"{part}/*")))
     return next((commit for commit in git("rev-list", "HEAD") or [] if commit.startswith(good)), None)
 
 
@@ -44,7 +44,7 @@ def clean_head():
     return commit_of("HEAD") if git("status", "--porcelain") == [] else None
 
 
-def note_passed(commit):
+def note_passed(part, commit):
     with contextlib.suppress(OSError):  # without the note, the next run only checks more
-        PASSED.mkdir(parents=True, exist_ok=True)
-        (PASSED / commit).touch()
+        (PASSED / part).mkdir(parents=True, exist_ok=True)
+        (PASSED / part / commit).touch()

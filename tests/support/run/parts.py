@@ -16,7 +16,7 @@ BUILDS = {
 @dataclasses.dataclass
 class Part:
     """All strings but `build` and `setup` are lists of words."""
-    computing: str = ""  # suites whose tests keep a core busy; they run first, one on each core
+    computing: str = ""  # suites whose tests keep a core busy; they run first
     waiting: str = ""  # suites whose other tests mostly wait, and share the cores
     without: str = ""  # suites
     packages: str = "quick"  # groups of deploy/packages.sh
@@ -24,12 +24,14 @@ class Part:
     setup: str = "default"
     targets: str = ""  # of ninja, to build although no test needs them
     concerns: str = ""  # beginnings of paths; if there are any, --all runs the part only after a change to one
+    is_gate: bool = False  # --all stops if it fails
+    computing_per_core: float = 1
     waiting_per_core: int = 3
 
     def rounds(self):
         """The suites, the excluded suites and the number of processes of each call of `meson test`."""
         if self.computing:
-            yield self.computing.split(), self.without.split(), CORES
+            yield self.computing.split(), self.without.split(), int(self.computing_per_core * CORES)
         if self.waiting:
             yield self.waiting.split(), f"{self.without} {self.computing}".split(), self.waiting_per_core * CORES
 
@@ -37,20 +39,19 @@ class Part:
 SYSTEM = "quick system etcd"
 QUICK = {"quick": Part("storaged short_search", "unit quick", without="fuzz thorough")}
 ALL = {
-    "lint": Part("tidy", packages="lint ccache"),
-    "unit_sanitized": Part("storaged fuzz", "unit", without="tidy", build="build-sanitize"),
+    "lint": Part("tidy", packages="lint ccache", is_gate=True),
+    # storaged's tests wait for the disk for a quarter of their time.
+    "unit_sanitized": Part("storaged fuzz", "unit", without="tidy", build="build-sanitize", computing_per_core=1.5),
     "search": Part("sim crash", packages="", targets="benchmarks"),
     # All other suites, so that no test is forgotten.
     "system": Part("heavy", "conuredb", without="tidy unit sim crash console other_release nightly bench",
-                   packages=f"{SYSTEM} browser"),
+                   packages=f"{SYSTEM} browser", waiting_per_core=4),
     "console": Part("console", packages="quick system browser",
                     concerns="httpd/console/ httpd/api/ httpd/report/ httpd/http/ httpd/routes.c tests/system/console/ "
                              "tests/support/lib/"),
-    "other_release": Part("other_release", packages="debootstrap",
-                          concerns="common/ meson.build meson_options.txt deploy/meson.build deploy/debian/ "
-                                   "deploy/package deploy/system.sh deploy/debootstrap.sh tests/release/packages/"),
 }
 NIGHTLY = {
+    "other_release": Part("other_release", packages="debootstrap"),
     "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments", setup="nightly"),
     "load": Part("nightly",
                  without="faults bench models memtable mutants analyzer fuzzers packages programs scripts kernels",

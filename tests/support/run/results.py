@@ -62,7 +62,8 @@ def read(logs):
     return [result_of(json.loads(line)) for log in logs for line in log.read_bytes().splitlines()]
 
 
-def write_times(results, path):
-    rows = sorted(results, key=lambda result: -result.cpu_seconds)
-    path.write_text("  CPU s  wall s  test\n"
-                    + "".join(f"{row.cpu_seconds:7.1f} {row.seconds:7.1f}  {row.name}\n" for row in rows))
+def times(results, limit=None):
+    """A table of the tests, the most expensive first."""
+    rows = sorted(results, key=lambda result: -result.cpu_seconds)[:limit]
+    return ("  CPU s  wall s  test\n"
+            + "".join(f"{row.cpu_seconds:7.1f} {row.seconds:7.1f}  {row.name}\n" for row in rows))

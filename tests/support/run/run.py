@@ -1,5 +1,5 @@
-"""Installs what is missing, builds, and runs the quick tests. It continues after a failed test, lists what has failed
-or was skipped, and ends with the totals."""
+"""Installs what is missing, builds, and runs the quick tests. It continues after a failed test, lists the most
+expensive tests and what has failed or was skipped, and ends with the totals."""
 import argparse
 import collections
 import os
@@ -12,6 +12,8 @@ import time
 import changes
 import results
 from parts import ALL, BUILDS, NIGHTLY, PARTS, QUICK
+
+EXPENSIVE_TESTS = 20
 
 
 class Stopwatch:
@@ -56,7 +58,7 @@ def run_part(name, part, variables):
         found += tests
         if not tests or not (is_ok or any(test.outcome == "failed" for test in tests)):
             return [*found, broken]
-    results.write_times(found, logs / f"{name}-times.txt")
+    (logs / f"{name}-times.txt").write_text(results.times(found))
     return found
 
 
@@ -77,13 +79,14 @@ def parse():
     parser = argparse.ArgumentParser(prog="sh deploy/test.sh", description=__doc__, allow_abbrev=False)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--all", dest="parts", action="store_const", const=ALL,
-                        help=f"run what CI runs: {', '.join(ALL)}; the last two only if a change concerns them")
+                        help=f"run what CI runs: {', '.join(ALL)}; stop if the first fails, and run the last only if "
+                             "a change concerns it")
     choice.add_argument("--nightly", dest="parts", action="store_const", const=PARTS, help="run every part, for hours")
     choice.add_argument("--only", dest="parts", type=parts_named, action="extend", metavar="PART,PART",
                         help="run only these parts: " + ", ".join(PARTS))
     parser.add_argument("--base", type=commit_named, metavar="COMMIT",
-                        help="the commit after which the changes begin (default: the last one that has passed --all "
-                             "on this machine, or else the last release)")
+                        help="the commit after which the changes begin (default: the last one on which the part has "
+                             "passed on this machine, or else the last release)")
     options = parser.parse_args()
     options.parts = options.parts or QUICK
     if (seed := os.environ.get("CONURE_SEED")) and not seed.isdecimal():
@@ -103,10 +106,10 @@ def main():
     options, total, tests, lines = parse(), Stopwatch(), [], []
     if "lint" in options.parts:
         run("sh", "deploy/packages.sh", "git")  # a container may have the clone, but not the program
-    head, base = changes.clean_head(), options.base or changes.find_base()
+    head = changes.clean_head()
     new_seed = os.environ.get("CONURE_SEED") or random.randrange(1, 10**9)
     for name in options.parts:
-        part, stopwatch = PARTS[name], Stopwatch()
+        part, stopwatch, base = PARTS[name], Stopwatch(), options.base or changes.find_base(name)
         if options.parts is ALL and part.concerns and not changes.touches(base, part.concerns.split()):
             lines.append(f"{name}: not run, because no change since {base[:8]} concerns it")
             continue
@@ -115,12 +118,16 @@ def main():
         found = run_part(name, part, [f"CONURE_BASE={base or ''}", *seed])
         tests += found
         lines += summary_of(name, found, ", ".join([str(stopwatch), *seed]))
+        outcomes = {test.outcome for test in found}
+        if outcomes == {"passed"} and not options.base and head and head == changes.clean_head():
+            changes.note_passed(name, head)
+        if options.parts is ALL and part.is_gate and "failed" in outcomes:
+            lines.append(f"the other parts were not run, because {name} has failed")
+            break
     counts = collections.Counter(test.outcome for test in tests)
-    print("", *(test.ending for test in tests if test.outcome == "failed"), "", *lines, f"total: {total}",
+    print("", "the most expensive tests:", results.times(tests, EXPENSIVE_TESTS),
+          *(test.ending for test in tests if test.outcome == "failed"), "", *lines, f"total: {total}",
           ", ".join(f"{counts[outcome]} {outcome}" for outcome in ("passed", "failed", "skipped")), sep="\n")
-    is_checked = options.parts is ALL and not options.base and counts["passed"] == len(tests)
-    if is_checked and head and head == changes.clean_head():
-        changes.note_passed(head)
     return 1 if counts["failed"] else 0
 
 

@@ -21,10 +21,12 @@ UNUSUAL = ("umask 077; exec env --ignore-signal=INT,QUIT --block-signal=TERM -u 
 PROJECT = """project('conuredb')
 add_test_setup('default', exe_wrapper: find_program('tests/support/run/clean.sh'))
 test('computes', find_program('true'), suite: ['unit', 'computing'])
+test('text', find_program('sh'), args: ['-c', 'test ! -e ../build-misspelled'], suite: 'text')
 """
 PARTS = """
 QUICK = {"quick": Part("computing", "unit")}
-ALL = {"always": Part("unit", packages="own"), "page": Part("computing", concerns="page/")}
+ALL = {"text": Part("text", is_gate=True), "always": Part("unit", packages="own"),
+       "page": Part("computing", concerns="page/")}
 NIGHTLY = {"long": Part("unit")}
 PARTS = ALL | QUICK | NIGHTLY
 """
@@ -90,6 +92,7 @@ class Run(Project):
             "passed with skips: e: no disk", "skipped: b: no disk"])
         self.assertEqual(totals, "3 passed, 2 failed, 1 skipped")
         self.assertRegex(pathlib.Path("build/meson-logs/quick-times.txt").read_text(), r"\A.*\n.* e\n")
+        self.assertRegex(output, r"most expensive tests:\n.*\n.* e\n")
 
     def test_failed_build_or_installation_is_a_failure(self):
         for name in "meson.build", "deploy/packages.sh":
@@ -106,27 +109,36 @@ class Run(Project):
         self.assertRegex(self.output(0, "--only long --only page"), r"\nlong: 1 tests.*\npage: 1 tests")
         self.output(2, "--all --only long")
 
-    def test_only_a_complete_pass_becomes_the_base(self):
-        self.define(a="test ! -e ../build-fails")
-        commit()
+    def test_only_a_complete_pass_becomes_the_base_of_a_part(self):
+        self.define(a="echo skipped: base=$CONURE_BASE.; test ! -e ../build-fails")
+        head = commit()
         self.assertIn("page: not run", self.output(0, "--all --base HEAD"))
         write("build-fails", "")
         self.assertIn("page: 1 tests", self.output(1, "--all"))
         os.remove("build-fails")
-        self.assertIn("page: 1 tests", self.output(0, "--all"))
-        self.assertIn("page: not run", self.output(0, "--all"))
+        write("uncommitted", "")
+        self.assertRegex(self.output(0, "--all"), r"a: base=\.\npage: not run")
+        os.remove("uncommitted")
+        self.assertIn("a: base=.", self.output(0, "--only always"))
+        self.assertIn(f"a: base={head}.", self.output(0, "--only always"))
         self.output(2, "--all --base missing")
+
+    def test_ci_stops_after_a_failed_check_of_text(self):
+        self.define()
+        write("build-misspelled", "")
+        self.assertRegex(self.output(1, "--all"), r"not run, because text has failed\n.*\n0 passed, 1 failed")
+        self.assertIn("\n1 passed, 1 failed", self.output(1, "--only text,always"))
 
 
 class Changes(Project):
     def test_unknown_base_is_the_last_release_or_everything(self):
-        self.assertIsNone(changes.find_base())
+        self.assertIsNone(changes.find_base("page"))
         release = commit()
-        self.assertIsNone(changes.find_base())
+        self.assertIsNone(changes.find_base("page"))
         self.assertTrue(changes.touches(None, ["page/"]))
         write("deploy/CHANGELOG.md", f"## 0.1.0 (2026-01-01, {release[:8]}), messages 1\n")
         commit()
-        self.assertEqual(changes.find_base(), release)
+        self.assertEqual(changes.find_base("page"), release)
 
     def test_new_and_moved_files_count(self):
         base = commit()
@@ -147,9 +159,11 @@ class Tables(unittest.TestCase):
             for verdict in "OK", "SKIP":
                 self.assertEqual(results.outcome_of(verdict, ["this kernel has no bridges", "needs etcd"])[0], "failed")
 
-    def test_workflow_runs_every_part(self):
-        listed = re.search(r"part: \[(.*?)\]", (ROOT / ".github/workflows/nightly.yml").read_text(), re.DOTALL)
-        self.assertEqual(re.findall(r"\w+", listed[1]), list(parts.PARTS))
+    def test_workflows_run_every_part(self):
+        for name, expected in ("ci", parts.ALL), ("nightly", parts.PARTS):
+            text = (ROOT / f".github/workflows/{name}.yml").read_text()
+            listed = re.findall(r"(?:--only |part: \[)([\w,\s]*?)(?:\]|\n\s*\w+:)", text)
+            self.assertEqual(re.findall(r"\w+", " ".join(listed)), list(expected))
 
     def test_concerns_exist(self):
         for prefix in " ".join(part.concerns for part in parts.PARTS.values()).split():
@@ -160,7 +174,7 @@ class Tables(unittest.TestCase):
         for test in json.loads(pathlib.Path(os.environ["CONURE_BIN"], "meson-info/intro-tests.json").read_text()):
             own = set(":".join(test["suite"]).split(":"))
             runs = sum(not own.isdisjoint(suites) and own.isdisjoint(without) for suites, without, _ in rounds)
-            self.assertEqual(runs, 0 if own & {"nightly", "bench"} else 1, test["name"])
+            self.assertEqual(runs, 0 if own & {"nightly", "bench", "other_release"} else 1, test["name"])
 
 
 if __name__ == "__main__":
