@@ -73,21 +73,12 @@ front_dep = declare_dependency(link_with: front_lib,
   dependencies: [proto_dep, bus_dep, gnutls, cjson])
 
 # HTTP/2, for the front ends that set server->http2.
-# Distributions add functions to old versions of libnghttp2. http2.c also works without them.
-http2_features = []
-foreach name, function : {
-  'HAS_PRIORITIES': 'nghttp2_session_change_extpri_stream_priority',
-  'HAS_CONTINUATION_LIMIT': 'nghttp2_option_set_max_continuations',
-  'HAS_RESET_LIMIT': 'nghttp2_option_set_stream_reset_rate_limit',
-}
-  http2_features += '-DHTTP2_@0@=@1@'.format(name, cc.has_function(function, dependencies: nghttp2).to_int())
-endforeach
-if '-DHTTP2_HAS_CONTINUATION_LIMIT=0' in http2_features
+if not cc.has_function('nghttp2_option_set_max_continuations', dependencies: nghttp2)
   warning('libnghttp2 lacks the fix of CVE-2024-28182, so endless headers of a refused request can waste CPU time on etcd_addr')
 endif
-http2_lib = static_library('http2', 'http/exchange.c', 'http/http2.c', 'http/http2_fields.c', 'http/output.c',
-  c_args: http2_features, dependencies: [front_dep, nghttp2], implicit_include_directories: false)
-http2_dep = declare_dependency(link_with: http2_lib, compile_args: http2_features, dependencies: [front_dep, nghttp2])
+http2_lib = static_library('http2', 'http/exchange.c', 'http/http2.c', 'http/http2_additions.c', 'http/http2_fields.c',
+  'http/output.c', dependencies: [front_dep, nghttp2, dl], implicit_include_directories: false)
+http2_dep = declare_dependency(link_with: http2_lib, dependencies: [front_dep, nghttp2, dl])
 
 subdir('api') # defines openapi, a generated source
 subdir('console')

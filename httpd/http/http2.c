@@ -3,6 +3,7 @@
 #include "httpd/http/http2.h"
 
 #include "httpd/http/exchange.h"
+#include "httpd/http/http2_additions.h"
 #include "httpd/http/output.h"
 
 #include <errno.h>
@@ -70,7 +71,8 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head
         http2->resets++;
     else
         http2->empty_frames++;
-    http2->continuations += !HTTP2_HAS_CONTINUATION_LIMIT && head->type == NGHTTP2_CONTINUATION;
+    http2->continuations +=
+        head->type == NGHTTP2_CONTINUATION && !http2_additions()->set_max_continuations;
     if (http2->empty_frames > HTTPD_EMPTY_FRAMES_MAX || http2->resets > HTTPD_RESETS_MAX ||
         http2->continuations > HTTPD_CONTINUATIONS_MAX)
         end_flood(http2);
@@ -195,12 +197,8 @@ static bool use(struct http2 *http2, const uint8_t *bytes, size_t length)
 {
     http2->received_ms = http2_now_ms(http2);
     ssize_t used = nghttp2_session_mem_recv(http2->session, bytes, length);
-    if (used == NGHTTP2_ERR_FLOODED)
+    if (used == NGHTTP2_ERR_FLOODED || used == HTTP2_ERR_TOO_MANY_CONTINUATIONS)
         count_flood(http2);
-#if HTTP2_HAS_CONTINUATION_LIMIT
-    if (used == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
-        count_flood(http2);
-#endif
     return used == (ssize_t)length;
 }
 
@@ -510,13 +508,12 @@ static void set_options(nghttp2_option *options)
     nghttp2_option_set_no_http_messaging(options, 1); /* head.c checks the fields */
     nghttp2_option_set_max_outbound_ack(options, HTTPD_CONFIRMATIONS_MAX);
     nghttp2_option_set_no_closed_streams(options, 1); /* they matter only for priorities */
-#if HTTP2_HAS_CONTINUATION_LIMIT
-    nghttp2_option_set_max_continuations(options, HTTPD_CONTINUATIONS_MAX);
-#endif
-#if HTTP2_HAS_RESET_LIMIT
+    const struct http2_additions *additions = http2_additions();
+    if (additions->set_max_continuations)
+        additions->set_max_continuations(options, HTTPD_CONTINUATIONS_MAX);
     /* At its own limit, libnghttp2 would queue a GOAWAY without telling us, and accept further streams. */
-    nghttp2_option_set_stream_reset_rate_limit(options, UINT64_MAX, 0);
-#endif
+    if (additions->set_reset_limit)
+        additions->set_reset_limit(options, UINT64_MAX, 0);
 }
 
 static int open_session(struct http2 *http2)
@@ -525,10 +522,10 @@ static int open_session(struct http2 *http2)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTPD_STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTPD_STREAM_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTPD_HEADER_BYTES_MAX},
-#if HTTP2_HAS_PRIORITIES
-        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* faster: all requests are equal */
-#endif
+        {HTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* faster: all requests are equal */
     };
+    /* The last one needs the newer kind of priorities. */
+    size_t count = sizeof(settings) / sizeof(*settings) - !http2_additions()->change_priority;
     nghttp2_session_callbacks *callbacks = NULL;
     nghttp2_option *options = NULL;
     int code = nghttp2_session_callbacks_new(&callbacks);
@@ -542,8 +539,7 @@ static int open_session(struct http2 *http2)
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(options);
     if (!code)
-        code = nghttp2_submit_settings(http2->session, NGHTTP2_FLAG_NONE, settings,
-                                       sizeof(settings) / sizeof(*settings));
+        code = nghttp2_submit_settings(http2->session, NGHTTP2_FLAG_NONE, settings, count);
     return code ? code
                 : nghttp2_session_set_local_window_size(http2->session, NGHTTP2_FLAG_NONE, 0,
                                                         HTTPD_CONNECTION_WINDOW_BYTES);

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Builds without warnings with the oldest and the newest gcc, and tests HTTP/2 with a libnghttp2 that limits no floods.
+The same build must also work with the later libnghttp2 of this machine.
 
 usage: compilers.py BUILD VERSION_OF_GCC [VERSION_OF_LIBNGHTTP2]
 """
@@ -34,10 +35,13 @@ def main(build, gcc, nghttp2=None):
         subprocess.run(["meson", "setup", folder, ROOT, "-Dwerror=true"], check=True)
     subprocess.run(["ninja", "-C", folder, "-k", "0", "programs"], check=True)
     if nghttp2:
-        assert "-DHTTP2_HAS_RESET_LIMIT=0" in (folder / "build.ninja").read_text()
-        subprocess.run(["ninja", "-C", folder, "tests/unit/httpd/test_http2"], check=True)
-        subprocess.run([folder / "tests/unit/httpd/test_http2"], env={**os.environ, "CK_TIMEOUT_MULTIPLIER": "5"},
-                       check=True)
+        old = prefix / "lib/libnghttp2.so.14"
+        assert b"nghttp2_option_set_stream_reset_rate_limit" not in old.read_bytes()
+        for test in "tests/unit/httpd/test_http2", "tests/unit/httpd/test_goaway":
+            subprocess.run(["ninja", "-C", folder, test], check=True)
+            for library in old, "/usr/lib/x86_64-linux-gnu/libnghttp2.so.14":
+                subprocess.run([folder / test], check=True,
+                               env={**os.environ, "CK_TIMEOUT_MULTIPLIER": "5", "LD_PRELOAD": str(library)})
 
 
 if __name__ == "__main__":
