@@ -6,6 +6,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* A program may run with a later libcurl than that of its build, so it always sets these options. An
+ * earlier one refuses them, and has no cache of CAs. */
+#if !CURL_AT_LEAST_VERSION(7, 87, 0)
+#define CURLOPT_CA_CACHE_TIMEOUT ((CURLoption)321)
+#define CURLOPT_QUICK_EXIT ((CURLoption)322)
+#endif
+
 /* Returns SSL_CERT_FILE, or else the file with the CAs of the system, or else "". libcurl knows only
  * the path of the distribution for which it was built. */
 static inline const char *curl_ca_system_file(void)
@@ -29,11 +36,9 @@ static inline const char *curl_ca_system_file(void)
  * the folder of the system, and without a folder it caches the file for a day. */
 static inline bool curl_ca_trust_only(CURL *easy, const char *path)
 {
-    /* These fail only if the TLS backend lacks the feature. */
+    /* These fail only if libcurl or its TLS backend lacks the feature. */
     (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-#if CURL_AT_LEAST_VERSION(7, 87, 0) /* earlier ones have no cache */
     (void)curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
-#endif
     return !curl_easy_setopt(easy, CURLOPT_CAINFO, path);
 }
 

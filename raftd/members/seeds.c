@@ -168,9 +168,8 @@ static bool follow_name(CURL *easy)
 #else
     CURLcode code = curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, 1L);
 #endif
-#if CURL_AT_LEAST_VERSION(7, 87, 0) /* otherwise a timeout blocks until the lookup has ended */
-    code = code ? code : curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
-#endif
+    /* Without it, as before 7.87, a timeout blocks until the lookup has ended. */
+    (void)curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
     return !code && !curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, SEEDS_ADDRESS_SECONDS_MAX);
 }
 

@@ -97,10 +97,8 @@ static int exchange_on_lookup(void *resolver, void *reserved, void *context)
 /* Sets the options that requests and probes share. */
 static bool prepare_transfer(CURL *curl, struct curl_slist *headers)
 {
-#if CURL_AT_LEAST_VERSION(7, 87,                                                                   \
-                          0) /* earlier ones wait for the lookup of a transfer that has ended */
+    /* Without it, as before 7.87, libcurl waits for the lookup of a transfer that has ended. */
     (void)curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
-#endif
     return curl && !curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) && curl_allow_only_http(curl) &&
            !curl_easy_setopt(curl, CURLOPT_RESOLVER_START_FUNCTION, exchange_on_lookup) &&
            !curl_easy_setopt(curl, CURLOPT_PROXY, "") && /* connect to nodes directly */
