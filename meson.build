@@ -49,6 +49,11 @@ gnutls = dependency('gnutls', version: '>=3.7')
 nghttp2 = dependency('libnghttp2', version: '>=1.43')
 crypt = dependency('libxcrypt')
 nng = cc.find_library('nng', has_headers: ['nng/nng.h'])
+# nng has no file for pkg-config. In version 2, nng_aio_stop gives another result, which no compiler notices.
+nng_major = cc.get_define('NNG_MAJOR_VERSION', prefix: '#include <nng/nng.h>')
+if nng_major != '1'
+  error('nng @0@ is not supported: install nng 1.5 or a later 1.x'.format(nng_major))
+endif
 # They are parts of glibc since 2.34.
 dl = cc.find_library('dl', required: false)
 rt = cc.find_library('rt', required: false)

@@ -37,6 +37,15 @@ class Requirements(unittest.TestCase):
         self.assertEqual(result.returncode, 1)
         self.assertEqual(set(result.stderr.splitlines()[0].split()[1:]), needed)
 
+    def test_nng_2_is_refused(self):
+        with tempfile.TemporaryDirectory() as folder:
+            os.mkdir(f"{folder}/nng")
+            pathlib.Path(folder, "nng/nng.h").write_text("#define NNG_MAJOR_VERSION 2\n")
+            result = subprocess.run(["meson", "setup", f"{folder}/build", ROOT, f"-Dc_args=-I{folder}"],
+                                    capture_output=True, text=True)
+        self.assertEqual(result.returncode, 1)
+        self.assertIn("nng 2 is not supported", result.stdout)
+
 
 class Release(unittest.TestCase):
     def test_wrong_arguments_are_refused_before_any_work(self):
