@@ -203,8 +203,10 @@ static void link_open(struct peer_link *link, struct peer *peer, int kind)
         .on_dial_failed = on_dial_failed,
         .context = link,
     };
+    bool is_retry = link->has_failed;
     *link = (struct peer_link){.peer = peer, .kind = kind};
-    if (bus_client_new(&link->client, &options, &error))
+    link->has_failed = bus_client_new(&link->client, &options, &error) != 0;
+    if (link->has_failed && !is_retry)
         logger_error("member_not_dialled", "node_id=%s reason=%s", peer->id,
                      logger_quoted(reason, sizeof(reason), error.text));
     buffer_free(&hello);
@@ -224,6 +226,13 @@ void peer_connect(struct peer *peer)
     peer->is_greeted_as_member = peer->is_member;
     for (int i = 0; i < LINKS; i++)
         link_open(peer->links[i], peer, i);
+}
+
+void peer_retry_connect(struct peer *peer)
+{
+    for (int i = 0; i < LINKS; i++)
+        if (peer->links[i]->has_failed)
+            link_open(peer->links[i], peer, i);
 }
 
 void peer_disconnect(struct peer *peer)

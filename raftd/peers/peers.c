@@ -136,6 +136,7 @@ static void tick(void *context)
             continue;
         has_any = true;
         peer_close_unused(peer);
+        peer_retry_connect(peer);
         peer_watch_silence(peer);
         peer_ping(peer);
         peer_watch_address(peer, now_ms);

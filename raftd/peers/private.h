@@ -35,6 +35,7 @@ struct peer_link {
     } pace;
     uint64_t up_ms;      /* since when it is connected */
     uint64_t entries_us; /* when ENTRIES was last sent */
+    bool has_failed;     /* to create `client` */
 };
 
 struct peer {
@@ -80,6 +81,8 @@ int peer_dial_code(const struct peer *peer);
 /* Closes all connections, and ends their calls. Must not be called from a callback of the bus. */
 void peer_disconnect(struct peer *peer);
 void peer_connect(struct peer *peer);
+/* Opens the links again that have failed, for example for lack of descriptors. */
+void peer_retry_connect(struct peer *peer);
 /* Connects again soon, with a new greeting. May be called anywhere. */
 void peer_reconnect(struct peer *peer);
 /* The same, but only if is_listed has changed. A node with a new disk learns only from this field

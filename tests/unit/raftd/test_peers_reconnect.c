@@ -3,6 +3,7 @@
 #include "tests/unit/raftd/peers_nodes.h"
 
 #include <stdio.h>
+#include <sys/resource.h>
 
 START_TEST(test_peers_restarted_member_is_connected_again)
 {
@@ -122,7 +123,27 @@ START_TEST(test_peers_partition_is_noticed_and_heals)
 }
 END_TEST
 
-UNIT_MAIN("peers: reconnecting", test_peers_restarted_member_is_connected_again,
+START_TEST(test_peers_member_is_dialled_after_a_lack_of_descriptors)
+{
+    struct rlimit limit;
+    nodes_prepare(2);
+    node_open(&nodes[1]);
+    nodes[0].members.count = 1;
+    node_open(&nodes[0]);
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    node_set_members(&nodes[0], 2);
+    for (unsigned turn = 0; turn < 10; turn++)
+        loop_turn(loop, 1);
+    ck_assert(!node_is_connected(0, 1));
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    WAIT_FOR(nodes_are_connected(0, 1));
+    nodes_stop();
+}
+END_TEST
+
+UNIT_MAIN("peers: reconnecting", test_peers_member_is_dialled_after_a_lack_of_descriptors,
+          test_peers_restarted_member_is_connected_again,
           test_peers_end_of_a_process_is_noticed_at_once,
           test_peers_member_may_have_ended_until_it_answers_or_disconnects,
           test_peers_members_that_start_late_are_found, test_peers_partition_is_noticed_and_heals)
