@@ -370,7 +370,8 @@ static void check_wakes_no_thread(void)
         WAIT_FOR(replied == i);
     }
     unsigned long long switches = switches_of_others() - before;
-    if (getenv("CONURE_FAULT")) /* nng's threads wake up at both ends for each message */
+    /* Without its socket, an ipc connection wakes the threads of nng at both ends for each message. */
+    if (getenv("CONURE_FAULT") && !strncmp(url, "ipc", 3))
         ck_assert_uint_ge(switches, 500);
     else
         ck_assert_uint_lt(switches, 50);
