@@ -268,13 +268,16 @@ int pager_write(struct pager *pager)
         code = pager_write_pages(pager);
     if (!code)
         code = file_code_of_sync(file_sync("tree.page.sync", pager->fd));
-    if (!code)
-        code = file_write_at("tree.meta.write", pager->fd, pager->frozen.meta_page, PAGE_BYTES,
-                             pager->frozen.transaction % PAGE_METAS * PAGE_BYTES);
+    if (code)
+        return code;
+    pager->has_unknown_meta = true;
+    code = file_write_at("tree.meta.write", pager->fd, pager->frozen.meta_page, PAGE_BYTES,
+                         pager->frozen.transaction % PAGE_METAS * PAGE_BYTES);
     if (!code)
         code = file_code_of_sync(file_sync("tree.meta.sync", pager->fd));
     if (code)
         return code;
+    pager->has_unknown_meta = false;
     pager->last_meta = frozen->transaction % PAGE_METAS;
     memcpy(pager->metas[pager->last_meta], frozen->meta_page, PAGE_BYTES);
     return pager_truncate(pager);

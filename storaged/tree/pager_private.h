@@ -83,8 +83,9 @@ struct pager {
      * only the thread of pager_write uses them. */
     uint8_t metas[PAGE_METAS][PAGE_BYTES];
     unsigned last_meta;
-    uint64_t build_first; /* first transaction number of the commit that is being built */
-    uint64_t build;       /* number of the commit that is being built */
+    bool has_unknown_meta; /* its write has failed, so the disk may have any content */
+    uint64_t build_first;  /* first transaction number of the commit that is being built */
+    uint64_t build;        /* number of the commit that is being built */
     uint64_t committed_build;
     uint64_t committed;
     uint64_t committed_pages; /* length of the file according to the newest meta page on disk */

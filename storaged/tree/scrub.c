@@ -84,7 +84,7 @@ static int check_commit(struct walk *walk, const struct pager *pager, bool is_du
         meta_decode(pager->metas[pager->last_meta], pager->last_meta, UINT64_MAX, &meta, &version);
     assert(!code); /* it was decoded when the file was opened, or encoded since */
     if (!walk->position->has_begun && is_durable) {
-        code = check_metas(walk, pager);
+        code = pager->has_unknown_meta ? 0 : check_metas(walk, pager);
         if (!code && meta.free_map.number)
             code = page_reader_page(&walk->reader, meta.free_map, PAGE_FREE_MAP);
     }

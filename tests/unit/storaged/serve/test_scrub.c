@@ -241,6 +241,29 @@ START_TEST(test_scrub_begins_again_with_another_id_or_store)
 }
 END_TEST
 
-UNIT_MAIN("scrub", test_scrub_reads_exactly_the_pages_in_use, test_scrub_finds_damage_in_every_page,
+static unsigned syncs_left;
+
+static int sync_until_meta(int fd)
+{
+    return syncs_left-- ? file_layer_system.sync(fd) : -EIO;
+}
+
+/* A step may already wait in the worker, and run before the process exits. */
+START_TEST(test_scrub_takes_no_failed_checkpoint_for_damage)
+{
+    struct store *store = open_filled();
+    put_keys(store, 0, 1);
+    ck_assert(store_checkpoint_begin(store));
+    syncs_left = 1;
+    layer.sync = sync_until_meta;
+    ck_assert_int_eq(store_checkpoint_write(store), -EIO);
+    ck_assert_int_eq(scrub_all(store), 0);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+UNIT_MAIN("scrub", test_scrub_takes_no_failed_checkpoint_for_damage,
+          test_scrub_reads_exactly_the_pages_in_use, test_scrub_finds_damage_in_every_page,
           test_scrub_finds_lost_writes, test_scrub_ends_while_commits_go_on,
           test_scrub_begins_again_with_another_id_or_store)
