@@ -304,11 +304,11 @@ START_TEST(test_flipped_bit_in_the_file_is_no_proof)
     int fd = open(APPLIED_FILE_PATH, O_RDWR);
     ck_assert_int_eq(read(fd, bytes, sizeof(bytes)), sizeof(bytes));
     for (unsigned bit = 0; bit < 8 * sizeof(bytes); bit++) {
-        bytes[bit / 8] ^= 1u << bit % 8;
+        bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
         ck_assert_int_eq(pwrite(fd, bytes, sizeof(bytes), 0), sizeof(bytes));
         struct applied_entry proven = applied_file_read_proven(member);
         ck_assert(!proven.index || (proven.index == STORED + 2 && proven.term == TERM));
-        bytes[bit / 8] ^= 1u << bit % 8;
+        bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     bytes[2] ^= 1;
     ck_assert_int_eq(pwrite(fd, bytes, sizeof(bytes), 0), sizeof(bytes));

@@ -72,6 +72,14 @@ WRAP(const uint8_t *, pager_read, struct pager *pager, struct page_ref ref, enum
     return page;
 }
 
+WRAP(const uint8_t *, pager_try_read, struct pager *pager, struct page_ref ref, enum page_type type)
+{
+    const uint8_t *page = __real_pager_try_read(pager, ref, type);
+    if (page)
+        model_read(pager, ref, page_run(page));
+    return page;
+}
+
 WRAP(const uint8_t *, pager_read_value, struct pager *pager, struct page_ref ref, size_t bytes,
      uint64_t hash)
 {

@@ -129,7 +129,7 @@ test('test_read_work', read_work, suite: ['unit', 'storaged', 'thorough'], timeo
 test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout: 2400,
   env: {'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
 cache_model_wraps = '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=scout_begin,' \
-  + '--wrap=page_load_of,--wrap=getrusage,--wrap=memory_limit_bytes'
+  + '--wrap=pager_try_read,--wrap=page_load_of,--wrap=getrusage,--wrap=memory_limit_bytes'
 test('test_fetcher', executable('storaged_test_fetcher', 'store/test_fetcher.c', dependencies: [storaged_dep, check],
   link_args: cache_model_wraps + ',--wrap=loop_now_ms,--wrap=page_load_run,--wrap=page_load_of_next_part'
     + ',--wrap=pace_note,--wrap=nanosleep',
