@@ -71,7 +71,7 @@ void goals_note_event(const char *event)
 void goals_add_run(uint64_t reached)
 {
     for (unsigned i = 0; i < COUNT(goals); i++)
-        goals[i].runs += reached >> i & 1;
+        goals[i].runs += (unsigned)(reached >> i & 1);
 }
 
 bool goals_report(void)
