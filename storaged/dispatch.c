@@ -202,6 +202,7 @@ static void storaged_send_status(struct storaged *storaged, const struct bus_rou
     else
         strcpy(status.archive.reason, "backup_dir is not set");
     status.history = store_history_status(storaged->store);
+    status.scrub_percent = storaged->scrub_steps.percent;
     status.quota = quota_status_of(&storaged->quota);
     if (wanted.wants_metrics)
         process_describe(DATADIR_STORE_PATH, &status.process);

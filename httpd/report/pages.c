@@ -107,6 +107,8 @@ static void status_add_store(cJSON *object, const struct store_status *store, bo
         json_add_number(object, "quota_bytes", store->quota.bytes);
     if (store->quota.is_counted)
         json_add_number(object, "quota_used_bytes", store->quota.used_bytes);
+    if (store->scrub_percent)
+        json_add_number(object, "scrub_percent", store->scrub_percent);
     if (shows_hash)
         cJSON_AddStringToObject(object, "state_hash", hash);
 }
@@ -223,6 +225,8 @@ static void server_add_peer(cJSON *server, const struct raft_peer *peer, bool is
 {
     cJSON_AddBoolToObject(server, "connected", peer->connected);
     cJSON_AddBoolToObject(server, "encrypted", peer->encrypted);
+    if (peer->incompatible)
+        cJSON_AddBoolToObject(server, "incompatible", true);
     json_add_number(server, "round_trip_us", peer->round_trip_us);
     if (!is_leader)
         return;

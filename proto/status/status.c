@@ -31,7 +31,8 @@ const struct format store_status_format = {
             PROCESS(store_status), MEMBER(store_status, free_bytes),
             MEMBER(store_status, quota.bytes), MEMBER(store_status, quota.used_bytes),
             MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks),
-            MEMBER(store_status, oldest_ms), MEMBER(store_status, history.kept_bytes))};
+            MEMBER(store_status, oldest_ms), MEMBER(store_status, history.kept_bytes), SINCE(11),
+            MEMBER(store_status, scrub_percent))};
 
 /* ---- raftd ---- */
 
@@ -68,8 +69,8 @@ static const struct format member_format = {
             MEMBER(status_member, server.traits.etcd_port),
             MEMBER(status_member, server.traits.stays_learner),
             MEMBER(status_member, server.traits.is_https), MEMBER(status_member, peer.bytes_sent),
-            MEMBER(status_member, peer.bytes_received),
-            HISTOGRAM(status_member, peer.round_trips))};
+            MEMBER(status_member, peer.bytes_received), HISTOGRAM(status_member, peer.round_trips),
+            SINCE(11), MEMBER(status_member, peer.incompatible))};
 
 const struct format raft_status_format = {
     sizeof(struct raft_status),

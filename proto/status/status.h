@@ -58,6 +58,7 @@ static inline bool raft_server_is_started(const struct raft_server *server)
 struct raft_peer {
     bool connected;
     bool encrypted;
+    bool incompatible;      /* it runs a release that cannot work with that of this node */
     uint64_t match_index;   /* only on the leader: last entry that the member has stored durably */
     uint64_t silence_ms;    /* only on the leader: time since its last message */
     uint64_t round_trip_us; /* of the last ping */
@@ -179,6 +180,7 @@ struct store_status {
     struct archive_status archive;
     struct history_status history;
     struct quota_status quota;
+    uint8_t scrub_percent; /* of the pages that an unfinished scrub has checked; 0: none */
     struct process process;
 };
 MESSAGE_FORMAT(store_status, store_status)

@@ -3,6 +3,8 @@
 #include "proto/message.h"
 #include "proto/status/scrub.h"
 
+#include <sys/param.h>
+
 static void submit(struct scrub_steps *steps);
 
 static int run(void *context)
@@ -41,6 +43,9 @@ static void on_done(void *context, int code)
         scrub_note_damage(steps->pager, &steps->position);
         store_log_damage(steps->store);
     }
+    uint64_t used = pager_pages(steps->pager) - pager_freemap(steps->pager)->unused_count;
+    steps->percent =
+        code == SCRUB_HAS_MORE ? (uint8_t)MIN(100 * steps->position.pages / used, 99) : 0;
     reply(steps, code);
 }
 

@@ -12,6 +12,7 @@ struct scrub_steps {
     struct store *store;
     struct bus_route route; /* of the last call; zeros: nobody waits */
     uint64_t wanted_id;     /* in that call */
+    uint8_t percent;        /* for store_status */
 
     /* The job uses these. */
     struct worker_job job;

@@ -112,6 +112,7 @@ static int step(const char *path, const struct pager *pager, bool is_durable,
         file_close(walk.reader.fd);
     }
     buffer_free(&walk.reader.run);
+    position->pages += walk.reader.pages;
     position->damaged_page = walk.reader.damaged_page;
     position->damage = walk.reader.damage;
     return code;

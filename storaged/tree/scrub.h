@@ -17,6 +17,7 @@ struct scrub_position {
     unsigned tree;    /* enum tree_kind */
     size_t key_bytes; /* the keys from this one on were checked; 0: none */
     uint8_t key[LIMIT_STORED_KEY_BYTES_MAX];
+    uint64_t pages; /* read so far; each step reads some branches again */
     uint64_t damaged_page;
     const char *damage; /* what is wrong with that page */
 };
