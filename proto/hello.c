@@ -1,6 +1,7 @@
 #include "proto/hello.h"
 
 #include "common/datadir.h"
+#include "proto/contracts/reasons.h"
 #include "proto/format_table.h"
 
 #include <errno.h>
@@ -35,11 +36,8 @@ const struct format hello_format = {
 int hello_check_version(const struct hello *own, const struct hello *peer, struct error *error)
 {
     if (peer->version_min > own->version_max || peer->version_max < own->version_min)
-        return error_set(error, -EPROTO,
-                         "%s supports message versions %u to %u, but this process %u to %u: "
-                         "upgrade one release at a time",
-                         proto_role_name(peer->role), peer->version_min, peer->version_max,
-                         own->version_min, own->version_max);
+        return error_set(error, -EPROTO, sentence_versions_differ, proto_role_name(peer->role),
+                         peer->version_min, peer->version_max, own->version_min, own->version_max);
     return 0;
 }
 

@@ -30,6 +30,7 @@ static void fill_peer(const struct raftd *raftd, uint64_t number, struct raft_pe
     struct peers_counters counters = peers_counters(raftd->peers, number);
     peer->connected = counters.is_connected;
     peer->encrypted = counters.is_encrypted;
+    peer->incompatible = counters.is_incompatible;
     peer->round_trip_us = counters.round_trip_us;
     peer->messages_sent = counters.messages_sent;
     peer->messages_dropped = counters.messages_dropped;

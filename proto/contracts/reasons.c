@@ -30,6 +30,8 @@ static const struct {
     {"the member is not a learner*", reason_not_learner},
     {"the learner has not caught up*", reason_learner_lags},
     {"* is in no cluster*", reason_peer_without_cluster},
+    {"* supports message versions *", reason_versions_differ},
+    {"* runs an earlier release, which cannot apply*", reason_release_ruled_out},
     {"known copy: *", reason_known_copy},
 };
 

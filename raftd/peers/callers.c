@@ -37,11 +37,7 @@ int peers_check_version(const struct peers *peers, const struct hello *hello, st
 {
     struct hello own = hello_of(PROTO_ROLE_MEMBER, peers->boot_epoch, peers->self.node_id);
     if (hello->version_max < peers->version_min)
-        return error_set(
-            error, -EPROTO,
-            "%s runs an earlier release, which cannot apply the commands in the log of "
-            "this cluster: upgrade it",
-            hello->node_id);
+        return error_set(error, -EPROTO, sentence_release_ruled_out, hello->node_id);
     return hello_check_version(&own, hello, error);
 }
 

@@ -493,6 +493,9 @@ struct peers_counters peers_counters(const struct peers *peers, uint64_t number)
     counters.is_refused = peer->refusal[0] && !peer_is_up(peer, CONTROL);
     counters.is_empty =
         counters.is_refused && reason_is(reason_peer_without_cluster, "", peer->refusal);
+    counters.is_incompatible = counters.is_refused && !peer_dial_code(peer) &&
+                               (reason_is(reason_versions_differ, "", peer->refusal) ||
+                                reason_is(reason_release_ruled_out, "", peer->refusal));
     for (int i = 0; i < LINKS; i++)
         if (peer->links[i]->client)
             counters.bytes_unsent += bus_client_unsent_bytes(peer->links[i]->client);

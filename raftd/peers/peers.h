@@ -205,10 +205,11 @@ int peers_invite(struct peers *peers, const char *address, const struct invite *
 void peers_invite_free(struct peers *peers);
 
 struct peers_counters {
-    bool is_connected; /* both connections to the member are open, and not silent */
-    bool is_encrypted; /* and encrypted */
-    bool is_refused;   /* a node answers at its address, but says that it is not this member */
-    bool is_empty;     /* because it belongs to no cluster */
+    bool is_connected;    /* both connections to the member are open, and not silent */
+    bool is_encrypted;    /* and encrypted */
+    bool is_refused;      /* a node answers at its address, but says that it is not this member */
+    bool is_empty;        /* because it belongs to no cluster */
+    bool is_incompatible; /* the last handshake has failed because of its release */
     bool is_down; /* its address has refused the last connection, so no process listens there */
     uint64_t messages_sent, messages_dropped, entries_sent, bytes_unsent, connects;
     uint64_t round_trip_us;              /* of the last PING */

@@ -38,6 +38,7 @@ struct availability {
 struct voters {
     uint32_t all, reachable;
     uint32_t empty; /* a node without data answers at their address */
+    uint32_t incompatible;
 };
 
 static struct voters count_voters(const struct availability *availability)
@@ -53,6 +54,7 @@ static struct voters count_voters(const struct availability *availability)
         struct peers_counters peer = peers_counters(*availability->options.peers, number);
         voters.reachable += number == own || peer.is_connected;
         voters.empty += peer.is_empty;
+        voters.incompatible += peer.is_incompatible;
     }
     return voters;
 }
@@ -90,6 +92,9 @@ static void explain_no_leader(struct availability *availability, struct reason *
     else if (is_lost)
         reason_set(reason, BECAUSE(quorum_without_data), voters.empty, voters.all,
                    voters.empty == 1 ? "runs" : "run", needed);
+    else if (voters.reachable + voters.incompatible >= needed)
+        reason_set(reason, BECAUSE(quorum_incompatible), CONURE_VERSION, voters.incompatible,
+                   voters.all);
     else
         reason_set(reason, BECAUSE(quorum_unreachable), voters.reachable, voters.all,
                    voters.reachable == 1 ? "is" : "are", needed);

@@ -107,6 +107,11 @@ binaries += executable('integration_propose', 'propose.c', dependencies: [tests_
   implicit_include_directories: false)
 binaries += executable('integration_older_storaged', '../../storaged/main.c', '../../proto/hello.c',
   c_args: '-DMESSAGES_VERSION=10u', dependencies: storaged_dep, implicit_include_directories: false)
+# Daemons that claim to be many releases ahead, for skipped_release.
+foreach name : ['storaged', 'raftd', 'httpd']
+  binaries += executable('integration_later_' + name, '../..' / name / 'main.c', '../../proto/hello.c',
+    c_args: '-DMESSAGES_VERSION=99u', dependencies: get_variable(name + '_dep'), implicit_include_directories: false)
+endforeach
 fs = import('fs')
 integration = {}
 all_names = []
@@ -297,6 +302,9 @@ foreach name : ['Mounts', 'Silence']
   test('volumes_' + name.to_lower(), find_program('operation/volumes.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
+
+test('skipped_release', find_program('cluster/skipped_release.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
 
 test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())

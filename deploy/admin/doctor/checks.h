@@ -4,6 +4,7 @@
 #include "common/config/config.h"
 #include "deploy/admin/base/findings.h"
 
+#define SKIPPED_RELEASE "upgrade.md#a-skipped-release"
 #define CRYPTO_POLICY "security.md#crypto-policies"
 
 struct doctor {

@@ -96,6 +96,14 @@ static void check_server(struct doctor *doctor, const cJSON *server)
     else if (code)
         finding_problem(section, "%s does not run at %s (%s): start it", id, address,
                         strerror(code));
+    else if (cJSON_IsTrue(json_get(server, "incompatible")))
+        finding_problem(
+            SKIPPED_RELEASE,
+            "%s runs a release that cannot work with that of this node: compare the "
+            "version in conure-repl status on both" THEN
+            "If a node has skipped a release, install that one there. Upgrade the older "
+            "nodes, one release at a time.",
+            id);
     else if (cJSON_IsFalse(connected) && doctor->lacks_names && !is_number(address))
         finding_problem(section,
                         "%s runs, but this node may not find the address of %s: see names above",

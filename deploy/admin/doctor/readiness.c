@@ -88,6 +88,7 @@ static const struct advice
     for_raft_port = {UNREACHABLE, THEN "This is normal for a few seconds. If it lasts, check that all "
         "members reach each other at raft_addr, in both directions."},
     for_cut_off = {UNREACHABLE, .write = advise_cut_off},
+    for_releases = {SKIPPED_RELEASE, ""},
     for_see_status = {"troubleshooting.md#daemon-down", THEN "conure-launch status shows why, and the "
         "log has details. If it was stopped, start it with conure-launch start."},
     for_slow_node = {"monitoring.md#degraded-nodes", THEN "Compare its disk, CPU and network with those of "
@@ -155,7 +156,7 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     const struct advice *advice = advice_for(code);
     if (!strcmp(code, reason_store_unhealthy) && reports_damage(doctor->config))
         advice = &for_damaged_store;
-    if (!strcmp(name, "leader") && members_have_leader(doctor->config))
+    if (!strcmp(name, "leader") && advice != &for_releases && members_have_leader(doctor->config))
         advice = &for_cut_off;
     doctor->is_damaged = doctor->is_damaged || advice == &for_damage;
     /* A member that cannot reach its leader learns the cause from check_members. */

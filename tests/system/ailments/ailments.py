@@ -257,12 +257,14 @@ WITHOUT_ROW = {
         "quorum_without_data awaits_token awaits_upgrade state_disputed",
     "it ends by itself": "shutting_down",
     "the node serves as usual": "certificate_expires client_certificate_expires",
-    "it is another sentence for the state of a row without a leader": "election no_leader awaits_leader",
+    "it is another sentence for the state of a row without a leader":
+        "election no_leader awaits_leader quorum_incompatible",
     "it is another sentence for the state of storaged_frozen": "awaits_storaged leader_without_storaged",
     "it is another sentence for the state of emptied": "learning",
     "it is another sentence for the state of removed": "removed_until_listed",
     "it precedes the state of repairing": "credentials_outdated",
     "it is the error of one request":
         """cluster_without_leader needs_https needs_http certificate_refused not_listed node_unreachable key_rejected
-        tls_not_negotiated unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy""",
+        tls_not_negotiated unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy
+        versions_differ release_ruled_out""",
 }

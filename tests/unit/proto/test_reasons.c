@@ -23,6 +23,8 @@ static const struct pin frozen[] = {
     {BECAUSE(not_learner), "the member is not a learner", AT_THE_START},
     {BECAUSE(learner_lags), "the learner has not caught up", AT_THE_START},
     {BECAUSE(peer_without_cluster), " is in no cluster"},
+    {BECAUSE(versions_differ), " supports message versions "},
+    {BECAUSE(release_ruled_out), " runs an earlier release, which cannot apply"},
     {BECAUSE(known_copy), "known copy: ", AT_THE_START},
 };
 #define FROZEN_COUNT (sizeof(frozen) / sizeof(*frozen))

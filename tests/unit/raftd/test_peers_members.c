@@ -102,10 +102,14 @@ START_TEST(test_peers_member_of_an_earlier_release_is_refused)
     WAIT_FOR(output_count("event=caller_refused reason=\"n2 runs an earlier release") >= 1);
     WAIT_FOR(output_count("event=member_refuses node_id=n1") >= 1);
     ck_assert(!node_is_connected(0, 1) && !node_is_connected(1, 0));
+    WAIT_FOR(peers_counters(nodes[0].peers, FIRST_NUMBER + 1).is_incompatible);
+    WAIT_FOR(peers_counters(nodes[1].peers, FIRST_NUMBER).is_incompatible);
     node_close(&nodes[1]);
+    WAIT_FOR(!peers_counters(nodes[0].peers, FIRST_NUMBER + 1).is_incompatible);
     nodes[1].self.version_max = MESSAGES_VERSION;
     node_open(&nodes[1]);
     WAIT_FOR(nodes_are_connected(0, 1));
+    ck_assert(!peers_counters(nodes[0].peers, FIRST_NUMBER + 1).is_incompatible);
     nodes_stop();
 }
 END_TEST
