@@ -39,6 +39,7 @@ proto_sources = files(
   'status/nodes.c',
   'status/process.c',
   'status/scrub.c',
+  'status/snapshot_progress.c',
   'status/status.c',
 )
 proto_lib = static_library('proto', proto_sources,

@@ -171,6 +171,8 @@ int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *reque
     }
     if (request->type == PROTO_SNAPSHOT_WANTED)
         return on_snapshot_wanted(raftd, from, request);
+    if (request->type == PROTO_SNAPSHOT_PROGRESS)
+        return snapshot_report_on_message(&raftd->snapshot_report, from, &request->body);
     if (request->type == PROTO_MEMBER_LOAD) {
         loads_answer_member(raftd->loads, &request->route);
         return 0;

@@ -74,6 +74,7 @@ raftd_lib = static_library('raftd',
   'status/availability.c',
   'status/node_state.c',
   'status/samples.c',
+  'status/snapshot_report.c',
   dependencies: [raft_core_dep, formation_dep, proto_dep, bus_dep, tls_dep, curl_loop_dep, cjson], implicit_include_directories: false)
 raftd_dep = declare_dependency(link_with: raftd_lib, dependencies: [raft_core_dep, formation_dep, proto_dep, bus_dep,
   tls_dep, curl_loop_dep, cjson])

@@ -226,6 +226,7 @@ void nodes_answer(struct nodes *nodes, const struct bus_route *route, uint64_t s
     raft_status_encode(&nodes->status, &raft_summary_format, &status);
     head.status = nodes->status.bytes;
     head.status_bytes = nodes->status.length;
+    head.snapshot = status.snapshot;
     nodes_check_etcdd(nodes); /* `wait` on a single node does not wait for the next sample */
     for (uint32_t i = 0; i < members->count; i++) {
         bool is_self = members->numbers[i] == consensus_raft(nodes->raftd->consensus)->self;

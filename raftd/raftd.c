@@ -116,6 +116,8 @@ static void open_replication(struct raftd *raftd)
     raftd->changes = changes_new(&changes);
     raftd->snapshot_out = replicate.snapshots = snapshot_out_new(&out);
     raftd->snapshot_in = snapshot_in_new(&in);
+    raftd->snapshot_report =
+        (struct snapshot_report){raftd->loop, raftd->consensus, raftd->peers, raftd->snapshot_out};
     raftd->replicate = replicate_new(&replicate);
 }
 
@@ -257,6 +259,7 @@ void raftd_flush(struct raftd *raftd)
     if (code)
         consensus_fail(code, "log read");
     peers_set_snapshot_receiver(raftd->peers, snapshot_out_receiver(raftd->snapshot_out));
+    snapshot_report_flush(&raftd->snapshot_report);
     consensus_flush(raftd->consensus);
     peers_flush(raftd->peers);
     feed_flush(raftd->feed);

@@ -8,6 +8,7 @@
  *   repair         has damaged files replaced                   (repair.h)
  *   health         the conditions of this node and the others   (health/health.h)
  *   snapshot_out, snapshot_in   for followers that are too far behind, or damaged
+ *   snapshot_report   tells all members how far a snapshot is   (snapshot_report.h)
  *   replicate      sends entries to followers                   (replicate.h)
  *   changes        adds and removes members                     (changes.h)
  *   founding       stops a restored node beside another cluster (founding.h)
@@ -60,6 +61,7 @@
 #include "raftd/scrub.h"
 #include "raftd/status/availability.h"
 #include "raftd/status/node_state.h"
+#include "raftd/status/snapshot_report.h"
 
 /* Stopping waits so long for pending answers and the transfer of leadership. If the network is too slow
  * for that, the others notice the end of the process, and elect a leader early. */
@@ -99,6 +101,7 @@ struct raftd {
     struct disk_space disk_space;
     struct snapshot_out *snapshot_out;
     struct snapshot_in *snapshot_in;
+    struct snapshot_report snapshot_report;
     struct replicate *replicate;
     struct bus_server *server;
     struct buffer reply;

@@ -73,6 +73,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->instance = raftd->instance;
     status->availability = *availability_state(raftd->availability);
     catch_up_explain(&raftd->catch_up, &status->availability);
+    snapshot_report_fill(&raftd->snapshot_report, status);
     status->is_empty = consensus_is_empty(raftd->consensus);
     status->servers_count = membership_total(membership);
     memcpy(status->servers, membership->servers, sizeof(status->servers));

@@ -90,6 +90,20 @@ static const struct figure peer_figures[] = {
      AT(raft_peer, connects)},
 };
 
+static const struct figure snapshot_figures[] = {
+    {"conure_raft_snapshot_received_bytes",
+     "Size of the current snapshot so far; 0, with an empty label, if none is under way.",
+     AT(snapshot_progress, bytes)},
+    {"conure_raft_snapshot_received_keys", "Keys of the current snapshot that have arrived.",
+     AT(snapshot_progress, keys)},
+    {"conure_raft_snapshot_keys", "All keys of the current snapshot.",
+     AT(snapshot_progress, keys_total)},
+    {"conure_raft_snapshot_idle_seconds",
+     "Time since a chunk of the current snapshot has arrived; it also grows during the "
+     "installation.",
+     AT(snapshot_progress, idle_ms), 1000},
+};
+
 static const struct figure store_figures[] = {
     {"conure_store_applied_index", "Last entry that was applied.", AT(store_status, applied_index)},
     {"conure_store_durable_index", "Last entry that is in the data file on disk.",
@@ -271,6 +285,17 @@ static void put_peers(struct buffer *into, const struct raft_status *raft)
     }
 }
 
+static void put_snapshot(struct buffer *into, const struct snapshot_progress *progress)
+{
+    char id[160];
+    for (size_t i = 0; i < COUNT(snapshot_figures); i++) {
+        const struct figure *figure = &snapshot_figures[i];
+        put_head(into, figure->name, figure->help);
+        buffer_printf(into, "%s{receiver=\"%s\"} ", figure->name, label(progress->node_id, id));
+        put_number(into, number_at(progress, figure), figure->per_unit);
+    }
+}
+
 static void put_raft(struct buffer *into, const struct raft_status *raft)
 {
     static const struct {
@@ -288,6 +313,7 @@ static void put_raft(struct buffer *into, const struct raft_status *raft)
     put_members(into, raft);
     put_figures(into, raft, raft_figures, COUNT(raft_figures));
     put_peers(into, raft);
+    put_snapshot(into, &raft->snapshot);
 }
 
 /* ---- clients ---- */

@@ -161,6 +161,30 @@ void nodes_append_conditions(struct buffer *into, uint32_t conditions)
     buffer_printf(into, "]");
 }
 
+void nodes_append_snapshot(struct buffer *into, const struct snapshot_progress *progress)
+{
+    static const char *const phases[] = {[SNAPSHOT_KEYS] = "keys",
+                                         [SNAPSHOT_HISTORY] = "history",
+                                         [SNAPSHOT_INSTALLING] = "installing"};
+    struct snapshot_text text = snapshot_progress_text(progress);
+    char message[LIMIT_NODE_ID_BYTES_MAX + sizeof(text) + 32];
+    snprintf(message, sizeof(message), "%s is receiving a snapshot: %s", progress->node_id,
+             text.text);
+    buffer_printf(into, "{");
+    json_append_bytes(into, "node_id", progress->node_id, strlen(progress->node_id));
+    buffer_printf(into, ",");
+    json_append_bytes(into, "message", message, strlen(message));
+    buffer_printf(into, ",\"progress\":\"%s\",\"phase\":\"%s\",\"is_stalled\":%s", text.text,
+                  phases[progress->phase],
+                  snapshot_progress_is_stalled(progress) ? "true" : "false");
+    put_number(into, "bytes", progress->bytes);
+    put_number(into, "keys", progress->keys);
+    put_number(into, "keys_total", progress->keys_total);
+    put_number(into, "elapsed_ms", progress->elapsed_ms);
+    put_number(into, "idle_ms", progress->idle_ms);
+    buffer_printf(into, "}");
+}
+
 /* Why a member that can be reached is behind. The text continues "node2 is 5,000 entries behind,
  * because". */
 static void put_reason(struct buffer *into, const struct node_sample *now,
@@ -249,6 +273,10 @@ void nodes_render(struct buffer *into, const struct nodes_head *head,
     json_append_bytes(into, "node_id", (const uint8_t *)raft->node_id, strlen(raft->node_id));
     buffer_printf(into, ",");
     json_append_bytes(into, "leader_id", (const uint8_t *)raft->leader.id, strlen(raft->leader.id));
+    if (head->snapshot.phase) {
+        buffer_printf(into, ",\"snapshot\":");
+        nodes_append_snapshot(into, &head->snapshot);
+    }
     buffer_printf(into, ",\"members\":[");
     for (unsigned server = 0; server < raft->servers_count; server++) {
         size_t own = 0;

@@ -14,3 +14,5 @@ void nodes_render(struct buffer *into, const struct nodes_head *head,
                   const struct raft_status *raft, const struct node_sample *samples, size_t count);
 /* As a JSON array, which GET /status has, too. */
 void nodes_append_conditions(struct buffer *into, uint32_t conditions);
+/* A JSON object, for a snapshot that is under way. */
+void nodes_append_snapshot(struct buffer *into, const struct snapshot_progress *progress);

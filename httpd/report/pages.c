@@ -43,6 +43,17 @@ static const char *state_name(uint8_t state, bool capitals)
     return names[state][capitals];
 }
 
+static void json_add_snapshot(cJSON *object, const struct snapshot_progress *progress)
+{
+    struct buffer text = {0};
+    if (!progress->phase)
+        return;
+    nodes_append_snapshot(&text, progress);
+    buffer_append(&text, "", 1);
+    cJSON_AddRawToObject(object, "snapshot", (const char *)text.bytes);
+    buffer_free(&text);
+}
+
 /* ---- /status ---- */
 
 static void status_add_raft(cJSON *object, const struct raft_status *raft)
@@ -70,6 +81,7 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     if (raft->scrubbed_ms)
         cJSON_AddStringToObject(object, "scrub_time", time);
     json_add_number(object, "repairs", raft->repairs);
+    json_add_snapshot(object, &raft->snapshot);
 }
 
 /* The time is rounded up and the age down, so that the history has the moments that they name. */
@@ -254,6 +266,7 @@ char *pages_render_raft_config(const struct raft_status *raft)
             server_add_peer(server, &raft->peers[i], raft->state == RAFT_STATE_LEADER);
         cJSON_AddItemToArray(servers, server);
     }
+    json_add_snapshot(object, &raft->snapshot);
     return json_to_line(object);
 }
 

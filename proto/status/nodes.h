@@ -71,5 +71,6 @@ struct nodes_head {
     const uint8_t *status; /* in raft_summary_format (status.h) */
     size_t status_bytes;
     uint32_t conditions[STATUS_SERVERS_MAX]; /* of each of its servers (conditions.h) */
+    struct snapshot_progress snapshot;
 };
 LIST_FORMAT(nodes_ok, nodes_head, node_sample)

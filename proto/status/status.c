@@ -79,7 +79,7 @@ const struct format raft_status_format = {
         PROCESS(raft_status), MEMBER(raft_status, metrics.synced_index),
         MEMBER(raft_status, availability.reason.code), MEMBER(raft_status, availability.has_doubt),
         MEMBER(raft_status, availability.is_behind), MEMBER(raft_status, scrubbed_ms),
-        MEMBER(raft_status, repairs)),
+        MEMBER(raft_status, repairs), SINCE(11), SNAPSHOT_PROGRESS_ROWS(raft_status, snapshot.)),
     &member_format};
 
 static const struct format summary_member_format = {sizeof(struct status_member),

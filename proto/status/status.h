@@ -9,6 +9,7 @@
 #include "proto/raft/propose.h"
 #include "proto/status/availability.h"
 #include "proto/status/process.h"
+#include "proto/status/snapshot_progress.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -102,6 +103,7 @@ struct raft_status {
     struct availability_state availability;
     bool is_empty;        /* the only member of its cluster, in which no command was ever stored */
     uint64_t scrubbed_ms; /* when the last scrub ended, since 1970; 0: never */
+    struct snapshot_progress snapshot; /* to any member */
     struct raft_metrics metrics;
     struct process process;
     uint32_t servers_count;

@@ -375,6 +375,7 @@ static peers_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SNAPSHOT_BEGIN_TO] = on_call,
     [PROTO_SNAPSHOT_CHUNK_TO] = on_call,
     [PROTO_SNAPSHOT_END_TO] = on_call,
+    [PROTO_SNAPSHOT_PROGRESS] = on_call, /* a new node does not know the members yet */
     [PROTO_SNAPSHOT_WANTED] = on_member_call,
     [PROTO_FORWARD] = on_member_call,
     [PROTO_MEMBER_LIST] = on_call,

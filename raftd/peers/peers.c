@@ -442,6 +442,14 @@ void peers_send_barrier(struct peers *peers, uint64_t number, const struct barri
     cast_control(peers, number, PROTO_MEMBER_BARRIER, &body);
 }
 
+void peers_send_progress(struct peers *peers, uint64_t number,
+                         const struct snapshot_progress *progress)
+{
+    struct buffer body = {0};
+    snapshot_progress_encode(&body, progress);
+    cast_control(peers, number, PROTO_SNAPSHOT_PROGRESS, &body);
+}
+
 void peers_send_diverged(struct peers *peers, uint64_t number, uint64_t index)
 {
     struct buffer body = {0};

@@ -44,6 +44,7 @@
 #include "common/histogram.h"
 #include "proto/raft/peer.h"
 #include "proto/raft/renewal.h"
+#include "proto/status/snapshot_progress.h"
 #include "raftd/core/raft.h"
 #include "raftd/disk/membership.h"
 
@@ -95,8 +96,8 @@ void events_on_message(struct raftd *raftd, const struct raft_message *message);
 /* An APPEND with its entries (apply_entry, peer_entries_next). */
 void events_on_entries(struct raftd *raftd, const struct raft_message *message,
                        struct message_list entries);
-/* SNAPSHOT_*_TO, FORWARD or MEMBER_LIST from this member. The reply is sent to request->route, now or
- * later. Returns -EPROTO if the body is invalid. */
+/* SNAPSHOT_*, FORWARD or MEMBER_LIST from this member. The reply to a call is sent to request->route,
+ * now or later. Returns -EPROTO if the body is invalid. */
 int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *request);
 /* Another raftd invites this node to its cluster. */
 void events_on_invite(struct raftd *raftd, const struct invite *invite,
@@ -186,6 +187,8 @@ int peers_call_small(struct peers *peers, uint64_t number, uint16_t type, const 
                      uint64_t deadline_ms, bus_reply_fn *fn, void *context);
 void peers_send_state(struct peers *peers, uint64_t number, const struct peer_state *state);
 void peers_send_barrier(struct peers *peers, uint64_t number, const struct barrier *message);
+void peers_send_progress(struct peers *peers, uint64_t number,
+                         const struct snapshot_progress *progress);
 void peers_send_diverged(struct peers *peers, uint64_t number, uint64_t index);
 void peers_send_removed(struct peers *peers, uint64_t number, const struct peer_removed *removed);
 /* Sends SAMPLES on `bulk`. Returns false if it was not sent. */

@@ -15,6 +15,7 @@
 
 struct sent_chunk {
     size_t bytes;
+    uint32_t records;
     uint64_t sent_ms;
 };
 
@@ -35,7 +36,8 @@ struct stream {
     unsigned window;
     uint64_t shortest_ms; /* of the member's response times */
     bool is_reading, has_last;
-    uint64_t records, bytes, began_ms; /* for the log */
+    uint64_t records, bytes, began_ms;      /* for the log */
+    uint64_t accepted_records, accepted_ms; /* the time is 0 until BEGIN is accepted */
 };
 
 /* What follows a member's last transfer: a pause after a failure, or else its catch-up from the log.
@@ -230,6 +232,8 @@ static void on_chunk_accepted(void *context, enum bus_end end, uint16_t type,
         const struct sent_chunk *chunk =
             &stream->in_flight[stream->chunks_accepted++ % SNAPSHOT_OUT_WINDOW_MAX];
         stream->window_bytes -= chunk->bytes;
+        stream->accepted_records += chunk->records;
+        stream->accepted_ms = stream_now_ms(stream);
         stream_adapt_window(stream, stream_now_ms(stream) - chunk->sent_ms);
         stream_pump(stream);
     }
@@ -239,12 +243,13 @@ static void on_chunk_accepted(void *context, enum bus_end end, uint16_t type,
 static void stream_forward(struct stream *stream, const struct snapshot_part *part)
 {
     struct install_chunk chunk = {stream->chunks_sent, part->chunk, part->chunk_bytes};
+    uint32_t records = snapshot_chunk_count(part->chunk, part->chunk_bytes);
     struct buffer body = {0};
     install_chunk_encode(&body, &chunk);
     stream->in_flight[stream->chunks_sent % SNAPSHOT_OUT_WINDOW_MAX] =
-        (struct sent_chunk){part->chunk_bytes, stream_now_ms(stream)};
+        (struct sent_chunk){part->chunk_bytes, records, stream_now_ms(stream)};
     stream->window_bytes += part->chunk_bytes;
-    stream->records += snapshot_chunk_count(part->chunk, part->chunk_bytes);
+    stream->records += records;
     stream->bytes += part->chunk_bytes;
     stream->out->largest_bytes = MAX(stream->out->largest_bytes, stream->bytes);
     if (stream_ask_member(stream, PROTO_SNAPSHOT_CHUNK_TO, &body, SNAPSHOT_OUT_CHUNK_MS_MAX,
@@ -306,13 +311,18 @@ static bool stream_may_send(const struct stream *stream)
            stream->window_bytes < (size_t)stream->window * SNAPSHOT_OUT_CHUNK_BYTES;
 }
 
+static bool stream_is_delivered(const struct stream *stream)
+{
+    return stream->has_last && stream->chunks_accepted == stream->chunks_sent;
+}
+
 static void stream_pump(struct stream *stream)
 {
     if (stream->is_over || stream->is_reading)
         return;
     if (!stream->has_last && stream_may_send(stream))
         stream_read(stream);
-    else if (stream->has_last && stream->chunks_accepted == stream->chunks_sent)
+    else if (stream_is_delivered(stream))
         stream_end(stream);
 }
 
@@ -324,6 +334,7 @@ static void on_begin_accepted(void *context, enum bus_end end, uint16_t type,
     struct stream *stream = context;
     if (stream_accepted(stream, end, type, body)) {
         stream_log(stream, "snapshot_begin", "");
+        stream->accepted_ms = stream_now_ms(stream);
         stream->window = SNAPSHOT_OUT_WINDOW_MIN;
         stream->shortest_ms = stream_now_ms(stream) - stream->began_ms;
         stream_pump(stream);
@@ -408,6 +419,29 @@ bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member)
 uint64_t snapshot_out_receiver(const struct snapshot_out *out)
 {
     return out->stream ? out->stream->member : 0;
+}
+
+/* The records of the keys come first. */
+struct snapshot_progress snapshot_out_progress(const struct snapshot_out *out)
+{
+    const struct stream *stream = out->stream;
+    struct snapshot_progress progress = {0};
+    if (!stream || !stream->accepted_ms)
+        return progress;
+    const struct raft_server *server =
+        membership_server(consensus_membership(out->options.consensus), stream->member);
+    if (!server)
+        return progress;
+    memcpy(progress.node_id, server->id, sizeof(progress.node_id));
+    progress.bytes = stream->bytes - stream->window_bytes;
+    progress.keys = MIN(stream->accepted_records, stream->end.keys);
+    progress.keys_total = stream->end.keys;
+    progress.elapsed_ms = stream_now_ms(stream) - stream->began_ms;
+    progress.idle_ms = stream_now_ms(stream) - stream->accepted_ms;
+    progress.phase = stream_is_delivered(stream)           ? SNAPSHOT_INSTALLING
+                     : progress.keys < progress.keys_total ? SNAPSHOT_KEYS
+                                                           : SNAPSHOT_HISTORY;
+    return progress;
 }
 
 void snapshot_out_stop_all(struct snapshot_out *out, const char *reason)

@@ -61,6 +61,8 @@ void snapshot_out_begin_wanted(struct snapshot_out *out, uint64_t member);
 bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member);
 /* The member that gets a snapshot now, for either reason; 0: none. */
 uint64_t snapshot_out_receiver(const struct snapshot_out *out);
+/* Zeros until a member has accepted the beginning of a snapshot, and after its end. */
+struct snapshot_progress snapshot_out_progress(const struct snapshot_out *out);
 /* This node is not the leader any more, or must not pass on its data. */
 void snapshot_out_stop_all(struct snapshot_out *out, const char *reason);
 /* The arguments of consensus_keep_after. Call the first in each turn: it notes the members' progress. */

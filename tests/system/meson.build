@@ -251,6 +251,12 @@ foreach name : ['Bootstrap', 'Seeds', 'Files']
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+snapshot_progress = find_program('cluster/snapshot_progress.py')
+test('snapshot_progress', snapshot_progress, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Join', 'Repair'])
+test('snapshot_progress_nightly', snapshot_progress, suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), 'Others'])
+
 slow_links = find_program('cluster/slow_links.py')
 test('slow_links', slow_links, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Distance', 'Stalls', 'Firewall', 'Invitation'])

@@ -9,11 +9,12 @@
 
 struct doctor {
     const struct config *config;
-    bool is_new;      /* no node was started in the data directory */
-    bool is_outside;  /* the node runs, but is not a working member of a cluster */
-    bool is_damaged;  /* and waits for a repair */
-    bool is_running;  /* the node of this data directory */
-    bool lacks_names; /* the node resolves fewer names than this command */
+    bool is_new;       /* no node was started in the data directory */
+    bool is_outside;   /* the node runs, but is not a working member of a cluster */
+    bool is_damaged;   /* and waits for a repair */
+    bool is_receiving; /* a snapshot */
+    bool is_running;   /* the node of this data directory */
+    bool lacks_names;  /* the node resolves fewer names than this command */
 };
 
 /* Whether no key except data_dir is set. */
@@ -29,6 +30,7 @@ void check_ports(struct doctor *doctor);
 void check_machine(struct doctor *doctor);
 void check_crypto_policy(struct doctor *doctor); /* prints only a warning or a problem */
 void check_names(struct doctor *doctor);
+void check_snapshot(struct doctor *doctor); /* prints nothing if none is under way */
 void check_node(struct doctor *doctor);
 void check_quota(struct doctor *doctor);
 void check_scrub(struct doctor *doctor);

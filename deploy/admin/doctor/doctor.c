@@ -124,6 +124,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"certificate", .shared = files_check_certificate},
         {"identity", .shared = files_check_identity},
         {"names", check_names},
+        {"snapshot", check_snapshot},
         {"node", check_node},
         {"quota", check_quota},
         {"scrub", check_scrub},

@@ -79,7 +79,8 @@ static const struct advice
     for_open_port = {NEW_NODE, THEN "The members must reach this node at that address. Open the port in "
         "the firewall, or correct raft_addr and raft_advertise_addr and restart the node.", LACKS_DATA},
     for_displaced = {REPLACE, "", LACKS_DATA},
-    for_wait = {NEW_NODE, THEN "Wait. On a member, conure-repl members shows whether its lag decreases."},
+    for_wait = {NEW_NODE, THEN "Wait. On a member, conure-repl members shows its lag, or the progress of a snapshot."},
+    for_snapshot = {"troubleshooting.md#a-snapshot-takes-long", THEN "Wait. The node then catches up by itself."},
     for_return = {REPLACE, .write = advise_return},
     for_damage = {"damage.md#repair", THEN "If no member is intact, run conure-launch restore --salvage."},
     for_members_file = {MEMBERS_FILE, ""},
@@ -161,6 +162,8 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     doctor->is_damaged = doctor->is_damaged || advice == &for_damage;
     /* A member that cannot reach its leader learns the cause from check_members. */
     doctor->is_outside |= !strcmp(name, "membership") && advice != &for_raft_port;
+    if (doctor->is_receiving && (!strcmp(name, "membership") || advice == &for_slow_node))
+        advice = &for_snapshot;
     if (advice->write)
         advice->write(doctor->config, written, sizeof(written));
     /* Some clients always have certificates that last only days, and their nodes are healthy. */

@@ -56,8 +56,20 @@ function findSilent(cluster) {
   });
 }
 
+/** 'is receiving a snapshot: 40% of the keys, 80.0 MiB in 12s', or '' if this node does not. */
+export function snapshotOf({snapshot}, id) {
+  return snapshot?.node_id === id ? `is receiving a snapshot: ${snapshot.progress}` : '';
+}
+
+function findSnapshot(cluster) {
+  const {message, is_stalled: isStalled} = cluster.snapshot ?? {};
+  const advice = isStalled ? 'Check its disk and the network.' : 'Keep it and the leader running.';
+  return message ? [`${message}. ${advice}`] : [];
+}
+
 function findLate(cluster) {
-  return cluster.members.filter(member => member.reachable && member.lag_entries).map(member =>
+  const isLate = member => member.reachable && member.lag_entries && !snapshotOf(cluster, member.id);
+  return cluster.members.filter(isLate).map(member =>
     `${member.id} is ${entriesOf(member)} behind, because ${member.lag_reason}.`);
 }
 
@@ -103,10 +115,13 @@ function findEvenNumber(cluster) {
 
 /** All problems, the worst first: [{kind: 'bad' or 'warn', text}]. */
 export function problemsOf(cluster) {
+  if (!isMember(cluster) && snapshotOf(cluster, cluster.node_id)) // it learns the members from the snapshot
+    return findSnapshot(cluster).map(text => ({kind: 'warn', text}));
   if (!isMember(cluster))
     return [{kind: 'bad', text: `${cluster.node_id}, which has sent this page, does not belong to the cluster. ` +
       'Use the console of another node.'}];
-  const warnings = [findSilent, findConditions, findFullDisks, findRestarts, findLate, findVersions, findEvenNumber];
+  const warnings = [findSilent, findSnapshot, findConditions, findFullDisks, findRestarts, findLate, findVersions,
+                    findEvenNumber];
   return [...findLeader(cluster).map(text => ({kind: 'bad', text})),
           ...warnings.flatMap(find => find(cluster)).map(text => ({kind: 'warn', text}))];
 }

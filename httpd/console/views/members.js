@@ -65,6 +65,8 @@ function waitFor(id, isNew, tell, onend) {
     isNew ||= !member?.reachable; // otherwise this is still the old one
     if (!member || !isNew || !member.reachable)
       tell(isNew ? `Waiting for ${id}…` : `The old ${id} still runs: stop it.`);
+    else if (cluster.snapshot?.node_id === id)
+      tell(`${cluster.snapshot.message}.`);
     else if (member.suffrage !== 'voter' || member.lag_entries)
       tell(`${id} is receiving the data, and votes as soon as it has them.`);
     else

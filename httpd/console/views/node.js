@@ -2,16 +2,18 @@
 
 import {fill, h, markOf} from '../core/dom.js';
 import {duration, number, plural, size} from '../core/units.js';
-import {conditionsOf} from './health.js';
+import {conditionsOf, snapshotOf} from './health.js';
 import {makeLeader, removeNode, replaceNode} from './members.js';
 
 const sum = values => values.reduce((a, b) => a + b, 0);
 
-function stateOf(member) {
+function stateOf(member, cluster) {
   if (!member.http_url)
     return ['warn', 'has not started yet'];
   if (!member.reachable)
     return ['warn', 'unreachable'];
+  if (snapshotOf(cluster, member.id))
+    return ['warn', snapshotOf(cluster, member.id)];
   if (member.lag_entries)
     return ['warn', `is behind, because ${member.lag_reason}`];
   if (conditionsOf(member).length)
@@ -63,7 +65,7 @@ export function makeCard(id, onchange) {
     element: h('article', {class: 'node', 'aria-label': id}, h('h2', {}, id, ' ', role), state, facts,
       h('div', {class: 'bar'}, lead, replace, button('Remove', removeNode))),
     show(member, now) {
-      const [kind, text] = stateOf(member);
+      const [kind, text] = stateOf(member, now);
       cluster = now;
       lead.hidden = member.is_leader || !member.reachable || member.suffrage !== 'voter';
       replace.hidden = !member.http_url;

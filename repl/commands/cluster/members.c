@@ -81,6 +81,7 @@ static void append_table(const cJSON *configuration, struct buffer *into)
     struct table table = {.columns = 6, .texts = 6};
     for (unsigned i = 0; i < table.columns; i++)
         table_add(&table, "%s", titles[i]);
+    const cJSON *snapshot = json_get(configuration, "snapshot");
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(configuration, "servers"))
     {
         char state[64], lag[32];
@@ -92,7 +93,10 @@ static void append_table(const cJSON *configuration, struct buffer *into)
         table_add(&table, "%s", json_get_text_or(server, "id", "-"));
         table_add(&table, "%s", leads ? "leader" : json_get_text_or(server, "suffrage", "-"));
         table_add(&table, "%s", state);
-        table_add(&table, "%s", lag);
+        if (snapshot && !strcmp(json_get_text(snapshot, "node_id"), json_get_text(server, "id")))
+            table_add(&table, "%s (snapshot: %s)", lag, json_get_text(snapshot, "progress"));
+        else
+            table_add(&table, "%s", lag);
         table_add(&table, "%s", address);
         table_add(&table, "%s", json_get_text_or(server, "http_url", "-"));
     }
@@ -177,7 +181,11 @@ int command_members(const struct invocation *invocation)
         if (strcmp(one.urls[0], invocation->session->client.preferred) != 0)
             fetch_again(invocation, &one, &configuration);
     }
-    if (is_outdated(configuration))
+    const cJSON *snapshot = json_get(configuration, "snapshot");
+    if (is_outdated(configuration) && snapshot) /* a new node learns the members from it */
+        (void)FAIL(invocation, EXIT_CODE_OK, "the list may be outdated, because %s",
+                   json_get_text(snapshot, "message"));
+    else if (is_outdated(configuration))
         (void)FAIL(invocation, EXIT_CODE_OK, "no leader is known, so the list may be outdated");
     const char *url = find_leader(configuration);
     if (url && !servers->socket[0] && !url_parse_servers(url, &one, NULL))

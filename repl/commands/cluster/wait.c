@@ -158,6 +158,9 @@ static int check_cluster(struct waiter *waiter)
 {
     cJSON *status = NULL, *nodes = NULL;
     int code = ask(waiter, (struct client_request){.path = "/status"}, &status);
+    const cJSON *snapshot = json_get(status, "snapshot");
+    if (snapshot)
+        code = error_set(&waiter->problem, -EAGAIN, "%s", json_get_text(snapshot, "message"));
     if (!code && (!json_get_text(status, "leader_id")[0] ||
                   strcmp(json_get_text(status, "membership"), "member") != 0))
         code = error_set(&waiter->problem, -EAGAIN, "%s: %s", json_get_text(status, "node_id"),

@@ -156,6 +156,9 @@ static void append_members(const struct nodes *nodes, struct buffer *into)
 /* Why nodes do not answer or cannot serve clients. */
 static void append_problems(const struct nodes *nodes, struct buffer *into)
 {
+    const cJSON *snapshot = json_get(nodes->configuration, "snapshot");
+    if (snapshot)
+        append_line(into, "%s", json_get_text(snapshot, "message"));
     for (unsigned i = 0; i < nodes->count; i++) {
         const struct member *member = nodes->members[i];
         const char *problem = member->problem[0]

@@ -128,8 +128,12 @@ int command_top(const struct invocation *invocation)
         return exit_code;
     cJSON *configuration = client_json(&client->answer);
     if (!cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(configuration, "servers"))) {
+        const char *message = json_get_text(json_get(configuration, "snapshot"), "message");
+        exit_code =
+            FAIL(invocation, EXIT_CODE_FAILURE, "this node does not belong to a cluster yet%s%s",
+                 message[0] ? "; " : "", message);
         cJSON_Delete(configuration);
-        return FAIL(invocation, EXIT_CODE_FAILURE, "this node does not belong to a cluster yet");
+        return exit_code;
     }
     nodes_open(&nodes, invocation->options, configuration, client->preferred);
     exit_code = show(invocation, &nodes);

@@ -13,6 +13,7 @@ from selenium.webdriver.common.keys import Keys
 from browser import Browser
 from support.lib.node import Node
 from support.lib.ports import free_port
+from support.lib.relay import Relay
 from support.lib.testing import run_tests
 from page_test import BUILD, kill_daemon, leader_of, make_cluster
 
@@ -109,6 +110,36 @@ class QuotaTest(unittest.TestCase):
         browser.find(".node", "the quota is reached")
         node.shell("delete", "large")
         browser.find("h1", "The node is healthy")
+
+
+class ThinUplink(Relay):
+    """Limits the requests instead of the responses."""
+
+    def read(self, source, sink, number, is_response):
+        super().read(source, sink, number, not is_response)
+
+
+class SnapshotTest(unittest.TestCase):
+    def test_leader_and_new_node_show_the_progress(self):
+        cluster, browser = make_cluster(2), self.enterContext(Browser())
+        self.addCleanup(cluster.close)
+        leader, new = cluster.nodes
+        with Node(BUILD, has_etcd=False) as source:
+            for number in range(200):
+                source.put(f"k{number}", os.urandom(100_000))
+            source.shell("backup", cluster.folder / "backup")
+        leader.restore(cluster.folder / "backup")  # so its log lacks the keys
+        link = self.enterContext(ThinUplink(f"tcp://{new.raft}", bytes_per_s=200_000))
+        new.settings["raft_advertise_addr"] = link.address
+        leader.start()
+        new.spawn().wait_until("a snapshot", lambda: "snapshot" in new.status())
+        for node in new, leader:
+            browser.open(f"{node.url}/#/cluster")
+            browser.find(".problems li", "node2 is receiving a snapshot: ")
+        browser.find(".node[aria-label=node2]", "% of the keys")
+        link.bytes_per_s = 0
+        browser.find(".node[aria-label=node2]", "healthy")
+        self.assertEqual(browser.errors(), [])
 
 
 if __name__ == "__main__":

@@ -325,6 +325,34 @@ START_TEST(test_snapshot_out_sends_everything_in_order)
 }
 END_TEST
 
+/* Chunk n has n + 1 records, and the first 77 of them are keys. */
+START_TEST(test_snapshot_out_progress_counts_what_the_member_has_accepted)
+{
+    begin(20, 1000);
+    snapshot_out_begin(out, MEMBER);
+    answer(oldest(false));
+    ck_assert_uint_eq(snapshot_out_progress(out).phase, SNAPSHOT_NONE); /* it may refuse */
+    answer(oldest(true));
+    for (unsigned chunks = 0; chunks <= 20; chunks++) {
+        while (oldest(false))
+            answer(oldest(false));
+        now_ms += 7;
+        struct snapshot_progress progress = snapshot_out_progress(out);
+        ck_assert_str_eq(progress.node_id, "n9");
+        ck_assert_uint_eq(progress.bytes, chunks * 1000);
+        ck_assert_uint_eq(progress.keys, MIN(chunks * (chunks + 1) / 2, 77));
+        ck_assert_uint_eq(progress.phase, chunks < 12   ? SNAPSHOT_KEYS
+                                          : chunks < 20 ? SNAPSHOT_HISTORY
+                                                        : SNAPSHOT_INSTALLING);
+        ck_assert(progress.idle_ms == 7 && progress.elapsed_ms == 7 * (chunks + 1));
+        world.window_allowed = SNAPSHOT_OUT_WINDOW_MAX;
+        answer(oldest(true));
+    }
+    ck_assert_uint_eq(snapshot_out_progress(out).phase, SNAPSHOT_NONE);
+    end();
+}
+END_TEST
+
 START_TEST(test_snapshot_out_sends_large_chunks_alone)
 {
     begin(40, 300000);
@@ -499,6 +527,7 @@ END_TEST
 UNIT_MAIN("snapshot_out", test_snapshot_out_pause_concerns_only_one_member,
           test_snapshot_out_pause_and_kept_entries_end, test_snapshot_out_sends_everything_in_order,
           test_snapshot_out_sends_large_chunks_alone,
+          test_snapshot_out_progress_counts_what_the_member_has_accepted,
           test_snapshot_out_window_grows_with_distance_and_shrinks_in_a_queue,
           test_snapshot_out_window_stays_small_for_a_slow_member,
           test_snapshot_out_keeps_the_log_until_the_member_has_caught_up,

@@ -11,7 +11,8 @@ whole_world = static_library('raftd_world', 'members.c', 'storaged.c', 'world.c'
   c_args: '-Wno-unused-parameter',
   dependencies: [raftd_dep, check], implicit_include_directories: false)
 foreach name : ['test_backlog', 'test_backup_times', 'test_health', 'test_forwarding', 'test_lease_races', 'test_log_limits',
-  'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_repair_offer', 'test_request_limits']
+  'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_repair_offer', 'test_request_limits',
+  'test_snapshot_report']
   whole_test = executable('raftd_' + name, name + '.c', link_whole: whole_world,
     link_args: whole_wraps + own_wraps.get(name, []),
     dependencies: [raftd_dep, check], implicit_include_directories: false)
