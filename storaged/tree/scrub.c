@@ -63,7 +63,8 @@ static int check_trees(struct walk *walk, const struct meta *meta)
         const struct tree_root *root = &meta->trees[position->tree];
         code = root->page.number ? check_node(walk, root->page, root->depth) : 0;
         if (!code)
-            *position = (struct scrub_position){.has_begun = true, .tree = position->tree + 1};
+            *position = (struct scrub_position){
+                .has_begun = true, .tree = position->tree + 1, .pages = position->pages};
     }
     return code;
 }

@@ -213,6 +213,22 @@ static uint8_t call_steps(uint64_t id)
     return state;
 }
 
+START_TEST(test_scrub_reports_how_far_it_is)
+{
+    unsigned percent = 0;
+    store_close(open_filled());
+    harness_open(&harness);
+    while (call_step(1) == SCRUB_RUNNING) {
+        ck_assert_uint_gt(harness_status(&harness).scrub_percent, percent);
+        percent = harness_status(&harness).scrub_percent;
+    }
+    ck_assert(percent >= 50 && percent < 100);
+    ck_assert_uint_eq(harness_status(&harness).scrub_percent, 0);
+    harness_close(&harness);
+    leave_folder();
+}
+END_TEST
+
 /* The meta pages come first, so their damage is found only if the scrub begins again. */
 START_TEST(test_scrub_begins_again_with_another_id_or_store)
 {
@@ -266,4 +282,4 @@ END_TEST
 UNIT_MAIN("scrub", test_scrub_takes_no_failed_checkpoint_for_damage,
           test_scrub_reads_exactly_the_pages_in_use, test_scrub_finds_damage_in_every_page,
           test_scrub_finds_lost_writes, test_scrub_ends_while_commits_go_on,
-          test_scrub_begins_again_with_another_id_or_store)
+          test_scrub_reports_how_far_it_is, test_scrub_begins_again_with_another_id_or_store)
