@@ -5,7 +5,6 @@
 
 #include "common/accepted_config.h"
 #include "common/buffer.h"
-#include "common/config/token_text.h"
 #include "common/config/value.h"
 #include "common/crc32c.h"
 #include "common/datadir.h"
@@ -19,10 +18,12 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <gnutls/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define BLOCKED_ADVICE "restart the node to apply this; until then, nothing is applied"
@@ -88,16 +89,45 @@ static bool is_outdated(const struct config *config, enum config_scope scope)
     return false;
 }
 
+/* raftd starts without this file, but can then verify no seed. GnuTLS does not know OpenSSL's trusted
+ * certificates, which libcurl may accept. */
+static int check_ca(const char *path, struct error *error)
+{
+    struct stat status;
+    gnutls_datum_t text;
+    gnutls_x509_crt_t *list = NULL;
+    unsigned count = 0;
+    if (stat(path, &status) || access(path, R_OK))
+        return error_set_errno(error, -errno, "cannot read tls_ca %s", path);
+    if (!S_ISREG(status.st_mode) || gnutls_load_file(path, &text))
+        return error_set(error, -EINVAL, "cannot read tls_ca %s: it is not a regular file", path);
+    bool is_valid = strstr((const char *)text.data, "BEGIN TRUSTED CERTIFICATE") ||
+                    gnutls_x509_crt_list_import2(&list, &count, &text, GNUTLS_X509_FMT_PEM, 0) >= 0;
+    for (unsigned i = 0; is_valid && i < count; i++)
+        gnutls_x509_crt_deinit(list[i]);
+    if (is_valid)
+        gnutls_free((void *)list);
+    gnutls_free(text.data);
+    return is_valid ? 0
+                    : error_set(error, -EINVAL,
+                                "cannot use tls_ca %s: expected certificates in PEM format", path);
+}
+
+/* Also the files of unchanged keys count: their content may be new, and the next start needs it. */
+static int check_files(const struct config *config, struct error *error)
+{
+    int code = start_check_files(config, error);
+    if (!code)
+        code = certificate_open(config, error);
+    certificate_close();
+    return code || !config->tls_ca[0] ? code : check_ca(config->tls_ca, error);
+}
+
 /* The old daemons stop first, so new ones that cannot start would interrupt the node. */
 static int check_new_daemons(const struct config *config, struct error *error)
 {
-    int code = is_outdated(config, SCOPE_RAFTD) ? start_check_files(config, error) : 0;
-    if (code || !is_outdated(config, SCOPE_FRONTS))
-        return code;
-    code = token_text_check(config->initial_token_file, error);
-    code = code ? code : certificate_open(config, error);
-    certificate_close();
-    return code ? code : capacity_check(config, error);
+    int code = check_files(config, error);
+    return code || !is_outdated(config, SCOPE_FRONTS) ? code : capacity_check(config, error);
 }
 
 /* httpd only shows the seeds. raftd, which uses them, gets them in a file. */
@@ -251,10 +281,7 @@ int reload_check_files(const struct config *unused, int words_count, char **word
     if (!code && take_changes(&config, SCOPE_NODE, NULL, NULL))
         code = error_set(&error, -EINVAL, "the configuration has changed, too: restart the node");
     if (!code)
-        code = start_check_files(&config, &error);
-    if (!code)
-        code = certificate_open(&config, &error);
-    certificate_close();
+        code = check_files(&config, &error);
     printf("%s", code ? error.text : "ok");
     return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }

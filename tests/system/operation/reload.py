@@ -20,7 +20,7 @@ import unittest
 
 from support.lib.cluster import Cluster
 from support.lib.http_client import request
-from support.lib.node import STABLE_LEADER, Node, output_of
+from support.lib.node import STABLE_LEADER, Node, new_secret, output_of
 from support.lib.pki import self_signed
 from support.lib.ports import free_ports
 from support.lib.process import frozen
@@ -162,6 +162,38 @@ class Reload(unittest.TestCase):
                 self.crash_each()
                 self.expect_quota()
         self.expect(0, "has not changed", quota=QUOTA)
+
+    def test_every_named_file_is_checked(self):
+        """Whether its key or only its content has changed, and whichever daemon the other changes concern."""
+        folder = self.node.folder
+        files = {key: folder / key for key in ("tls_cert", "tls_key", "tls_ca", "tls_client_ca", "members_file",
+                                               "cluster_key_file", "initial_token_file")}
+        for key in "tls_cert", "tls_key", "tls_ca":
+            shutil.copy(self.tls.get(key, self.tls["tls_cert"]), files[key])
+        files["members_file"].write_text(f"{self.node.name}\n")
+        new_secret(BUILD, "key", files["cluster_key_file"])
+        new_secret(BUILD, "token", files["initial_token_file"])
+        shutil.copy(files["tls_ca"], files["tls_client_ca"])
+        self.expect(1, "nothing was changed: cannot read tls_ca .*No such file", tls_ca=folder / "missing")
+        self.node.stop()
+        self.node.settings |= files
+        self.node.spawn()  # is_ready has no client certificate
+        self.node.wait_until("ready", lambda: "ready" in launch(self.node, "ready").stdout.split())
+        before = daemons(self.node)
+        flaws = {"missing": lambda path: None, "folder": pathlib.Path.mkdir, "empty": lambda path: path.touch(0o600),
+                 "garbage": lambda path: (path.touch(0o600), path.write_text("-----BEGIN CERTIFICATE-----\n? ?\n"))}
+        for (key, path), (flaw, make) in itertools.product(files.items(), flaws.items()):
+            with self.subTest(key=key, flaw=flaw):
+                kept = path.rename(folder / "kept")
+                make(path)
+                try:
+                    self.expect(1, rf"\Aconure-launch: [^\n]*nothing was changed: [^\n]*{path}[^\n]*\n\Z", quota=QUOTA)
+                finally:
+                    path.rmdir() if path.is_dir() else path.unlink(missing_ok=True)
+                    kept.rename(path)
+        self.assertEqual(daemons(self.node), before)
+        files["tls_ca"].write_text(output_of("openssl", "x509", "-trustout", "-in", files["tls_cert"]))
+        self.expect(0, "quota: applied", quota=QUOTA)
 
     def test_restart_passes_a_refused_file_to_no_other_daemon(self):
         self.expect(1, "nothing was changed", tls_key=self.node.folder / "missing", quota=QUOTA)
