@@ -9,6 +9,7 @@
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "common/process/sandbox.h"
+#include "common/progress.h"
 #include "proto/contracts/differs_file.h"
 #include "storaged/archive/tool.h"
 #include "storaged/dispatch.h"
@@ -86,11 +87,13 @@ static const struct config_program program = {
 static void tool_on_finding(void *context, const char *line)
 {
     (void)context;
+    progress_end();
     printf("%s\n", line);
 }
 
 static void tool_on_lost(const char *line)
 {
+    progress_end();
     fprintf(stderr, "conure-storaged: %s\n", line);
     _exit(EXIT_CODE_USAGE);
 }
@@ -98,7 +101,7 @@ static void tool_on_lost(const char *line)
 static int check_backup(const char *path, struct error *error)
 {
     int code = restore_check(path, error);
-    tools_end_progress();
+    progress_end();
     if (!code)
         printf("%s: clean\n", path);
     return code;
@@ -130,8 +133,8 @@ static int run_check(const char *path, struct error *error)
 {
     if (restore_is_backup(path))
         return check_backup(path, error);
-    long findings = tools_check(path, tool_on_finding, tools_show_progress, "pages checked", error);
-    tools_end_progress();
+    long findings = tools_check(path, tool_on_finding, tools_count_pages, NULL, error);
+    progress_end();
     if (!findings)
         findings = check_records(path, error);
     if (findings < 0)
@@ -165,7 +168,7 @@ static int run_tool(const char *name, const char *path,
     int code = tools_lock(path, &error);
     if (!code)
         code = run_it(path, &error);
-    tools_end_progress();
+    progress_end();
     if (code && error.text[0])
         fprintf(stderr, "conure-storaged: cannot %s %s: %s\n", name, path, error.text);
     return code < 0 ? EXIT_CODE_USAGE : code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
@@ -176,6 +179,7 @@ static int run_moments(void)
 {
     struct error error = {""};
     int code = archive_tool_list(moments_path, &error);
+    progress_end();
     if (code)
         fprintf(stderr, "conure-storaged: %s\n", error.text);
     return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;

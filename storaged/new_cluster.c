@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/config/moment.h"
 #include "common/datadir.h"
+#include "common/progress.h"
 #include "proto/contracts/differs_file.h"
 #include "storaged/archive/tool.h"
 #include "storaged/offline/follow.h"
@@ -54,7 +55,7 @@ static bool is_directory(const char *path)
 static void describe(const struct restored *restored, char line[LINE_BYTES])
 {
     char time[MOMENT_BYTES];
-    tools_end_progress();
+    progress_end();
     fprintf(stderr, "%s", restored->notes);
     moment_format(restored->time_ms, time);
     int length = snprintf(line, LINE_BYTES, "index=%llu term=%llu keys=%llu",
@@ -86,6 +87,7 @@ static int create_store(const char *source, const char *at, bool is_forced, char
 /* The source is a conure.db that another program truncates, or its disk has failed. */
 static void on_source_lost(const char *line)
 {
+    progress_end();
     fprintf(stderr, "conure-storaged: %s\n", line);
     _exit(EXIT_CODE_FAILURE);
 }
@@ -174,7 +176,9 @@ int new_cluster_survey(const struct config *config)
         return fail("", code, &error);
     pager_close(pager);
     pager_guard_maps(on_source_lost);
-    bool is_damaged = tools_check(DATADIR_TREE_PATH, ignore_finding, NULL, NULL, &error) != 0;
+    bool is_damaged =
+        tools_check(DATADIR_TREE_PATH, ignore_finding, tools_count_pages, NULL, &error) != 0;
+    progress_end();
     printf("index=%llu term=%llu keys=%llu damaged=%d\n", (unsigned long long)meta.applied_index,
            (unsigned long long)meta.applied_term, (unsigned long long)meta.keys, is_damaged);
     return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
@@ -219,6 +223,7 @@ int new_cluster_begin(const struct config *config, const char *position)
     if (!code) {
         store_configure_history(store, config);
         code = replay_entries(store, stdin, &error);
+        progress_end();
     }
     if (!code && index <= store_applied_index(store))
         code =

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/file.h"
+#include "common/progress.h"
 #include "deploy/admin/base/program.h"
 #include "deploy/admin/node/staging.h"
 
@@ -17,6 +18,7 @@
 #define PIPED_PATH STAGING_PATH "/piped"
 #define UNPACKED_PATH STAGING_PATH "/unpacked"
 #define COPY_BYTES (64u << 10)
+#define POLL_US 10000u
 #define TAR_MAGIC "ustar"
 #define TAR_MAGIC_AT 257
 #define TAR_BLOCK_BYTES 512
@@ -55,6 +57,7 @@ static int copy(int from, int to)
         if (code)
             return code;
         offset += (uint64_t)got;
+        progress_count("MB received", offset / 1000000, 0);
     }
 }
 
@@ -71,6 +74,7 @@ static int save_pipe(const char *path, struct error *error)
     code = file_open("unpack.open", PIPED_PATH, O_WRONLY | O_CREAT | O_EXCL, 0600, &to);
     if (!code) {
         code = copy(from, to);
+        progress_end();
         file_close(to);
     }
     if (!is_input)
@@ -91,13 +95,27 @@ static const struct format *find_format(int fd)
     return NULL;
 }
 
+static int await_unpacked(pid_t pid)
+{
+    siginfo_t ended = {0};
+    struct stat status;
+    while (!waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOHANG | WNOWAIT) && !ended.si_pid) {
+        if (!stat(UNPACKED_PATH, &status))
+            progress_count("MB unpacked", (uint64_t)status.st_size / 1000000, 0);
+        (void)usleep(POLL_US);
+    }
+    progress_end();
+    return program_wait(pid);
+}
+
 static int decompress(const struct format *format, const char *path, struct error *error)
 {
     struct program program = {
         format->program, {format->program, "-dc"}, .input = path, .output = UNPACKED_PATH};
-    int status = program_run(program, NULL, 0, NULL);
-    if (status < 0)
-        return error_set_errno(error, status, "cannot run %s", format->program);
+    pid_t pid = program_start(program, NULL, NULL);
+    if (pid < 0)
+        return error_set_errno(error, pid, "cannot run %s", format->program);
+    int status = await_unpacked(pid);
     if (!status)
         return 0;
     bool is_missing = WIFEXITED(status) && WEXITSTATUS(status) == PROGRAM_NOT_FOUND;

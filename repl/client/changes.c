@@ -1,5 +1,6 @@
 #include "repl/client/changes.h"
 
+#include "common/progress.h"
 #include "repl/client/events.h"
 
 #include <inttypes.h>
@@ -48,6 +49,7 @@ int changes_find_revision(const struct invocation *invocation, struct word prefi
 struct reader {
     const struct changes *changes;
     uint64_t oldest; /* from the event `gone` */
+    uint64_t count;
     bool is_complete, is_malformed;
 };
 
@@ -63,6 +65,7 @@ static bool on_event(void *context, struct event *event)
         if (reader->is_malformed || reader->oldest)
             return false;
         record.is_deleted = !strcmp(event->type, "delete");
+        progress_count("changes read", ++reader->count, 0);
         reader->changes->on_change(reader->changes->context, &record);
     }
     /* An id with a dot is within a transaction. */

@@ -1,6 +1,7 @@
 #include "repl/client/follower.h"
 
 #include "common/clock.h"
+#include "common/progress.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/listing.h"
 
@@ -188,6 +189,7 @@ static int list(struct follower *follower, bool is_muted, bool *ret_yields)
         append_bytes(&pairs, listing.record.value);
     }
     session->is_muted = false;
+    progress_end();
     if (exit_code)
         buffer_free(&pairs);
     else

@@ -1,5 +1,7 @@
 #include "repl/client/listing.h"
 
+#include "common/progress.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -116,6 +118,8 @@ int listing_next(struct listing *listing)
             exit_code = end_page(listing);
     }
     listing->keys += listing->has_record;
+    if (listing->has_record)
+        progress_count("keys read", listing->keys, 0);
     return exit_code;
 }
 

@@ -1,5 +1,6 @@
 #include "repl/client/question.h"
 
+#include "common/progress.h"
 #include "repl/client/interrupt.h"
 
 #include <poll.h>
@@ -69,6 +70,7 @@ int question_ask(const struct invocation *invocation, bool *ret_is_confirmed)
     if (invocation->options->yes || invocation->options->dry_run || !isatty(STDOUT_FILENO) ||
         !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
         return EXIT_CODE_OK;
+    progress_end();
     bool is_asked = !invocation->session->is_typed_ahead && !has_input();
     bool has_limit = !is_asked || !invocation->session->stdin_is_commands;
     if (has_limit)

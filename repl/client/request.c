@@ -1,6 +1,7 @@
 #include "repl/client/request.h"
 
 #include "common/json_tree.h"
+#include "common/progress.h"
 #include "proto/contracts/reasons.h"
 #include "repl/client/outcome.h"
 
@@ -12,7 +13,7 @@
 
 /* ---- results ---- */
 
-int print_result(const struct invocation *invocation, struct buffer *text)
+int print_part(const struct invocation *invocation, struct buffer *text)
 {
     if (invocation->options->json && invocation->session->display.out_is_terminal)
         display_escape_json(text);
@@ -21,6 +22,12 @@ int print_result(const struct invocation *invocation, struct buffer *text)
     if (!written)
         return FAIL(invocation, EXIT_CODE_FAILURE, "cannot write to standard output");
     return EXIT_CODE_OK;
+}
+
+int print_result(const struct invocation *invocation, struct buffer *text)
+{
+    progress_end();
+    return print_part(invocation, text);
 }
 
 const char *answer_revision(const struct invocation *invocation)

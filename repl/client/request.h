@@ -33,6 +33,8 @@ bool request_pause(void);
 
 /* These print a result to stdout and return the exit code. This one frees the text. */
 int print_result(const struct invocation *invocation, struct buffer *text);
+/* The same, but the progress line stays. */
+int print_part(const struct invocation *invocation, struct buffer *text);
 /* "OK", for a write. */
 int print_ok(const struct invocation *invocation);
 /* The JSON object in the server's answer, one line for each member. */

@@ -1,5 +1,7 @@
 #include "repl/client/session.h"
 
+#include "common/progress.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -29,6 +31,7 @@ static void print_error(const struct session *session, const char *text)
     buffer_printf(&line, "%s", session->display.error_in_colour ? "\033[31m" : "");
     display_append_escaped_for(fileno(stderr), text, strlen(text), false, &line);
     buffer_printf(&line, "%s\n", session->display.error_in_colour ? "\033[0m" : "");
+    progress_end();
     (void)fflush(stdout);
     (void)!fwrite(line.bytes, 1, line.length, stderr);
     buffer_free(&line);

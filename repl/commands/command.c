@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/config/config.h"
+#include "common/progress.h"
 #include "repl/client/request.h"
 #include "repl/commands/functions.h"
 #include "repl/commands/help.h"
@@ -232,6 +233,7 @@ static int run_timed(const struct command *command, const struct invocation *inv
     invocation->session->client.awaits_start =
         invocation->options->timeout_ms && !invocation->options->watch;
     int exit_code = command->fn(invocation);
+    progress_end();
     if (invocation->options->timing) {
         (void)fflush(stdout);
         fprintf(stderr, "%.3f ms\n", (double)(clock_monotonic_us() - began_us) / 1000);

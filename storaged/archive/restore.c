@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/file.h"
+#include "common/progress.h"
 #include "storaged/archive/archive.h"
 #include "storaged/archive/folder.h"
 #include "storaged/archive/log.h"
@@ -124,6 +125,7 @@ static int read_range(const char *folder, const struct archive_files *logs, uint
     *range = (struct archive_range){.first = {.index = base}, .last = {.index = base}};
     int code = chain_begin(&chain, folder, logs, base);
     while (!code && !(code = chain_next(&chain, &block))) {
+        progress_show("reading the log at revision %llu", (unsigned long long)chain.index);
         range_add_block(range, block);
         if (timeline)
             timeline_add_block(timeline, block);
@@ -308,6 +310,7 @@ static int replay_block(struct replay *replay, struct archive_block *block)
             continue;
         if ((replay->is_reached = is_after_target(replay, &entry)))
             return 0;
+        progress_show("applying the log at revision %llu", (unsigned long long)index);
         code = apply_entry(replay->store, &entry);
     }
     return code;

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/config/moment.h"
+#include "common/progress.h"
 #include "proto/contracts/differs_file.h"
 #include "storaged/archive/folder.h"
 
@@ -92,6 +93,7 @@ static int print_folder(void *context, const char *folder, struct error *error)
     struct buffer text = {0};
     (void)context;
     int code = add_ranges(&text, folder, "\n  ", error);
+    progress_end();
     if (!code)
         printf("%s:\n  %.*s\n", folder, (int)text.length, (const char *)text.bytes);
     if (!code && differs_file_marks(folder))

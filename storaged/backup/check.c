@@ -1,5 +1,6 @@
 #include "storaged/backup/check.h"
 
+#include "common/progress.h"
 #include "proto/raft/snapshot.h"
 
 #include <errno.h>
@@ -98,6 +99,7 @@ int backup_check_file(struct backup_check *check, FILE *in, struct error *error)
             code = error_set(error, -EBADMSG, "the backup is incomplete: its end is missing");
         else if (!code)
             code = backup_check_record(check, &record, error);
+        progress_count("keys read from the backup", check->keys_read, check->keys);
     }
     buffer_free(&reader.bytes);
     return code;

@@ -2,6 +2,7 @@
 
 #include "common/file.h"
 #include "common/limits.h"
+#include "common/progress.h"
 #include "proto/contracts/etcd_file.h"
 #include "storaged/etcd/bolt.h"
 #include "storaged/store/sha256.h"
@@ -67,7 +68,7 @@ static int verify_checksum(struct bolt_reader *reader, uint64_t bytes, struct bu
         if (code)
             break;
         sha256_add(hash, block->bytes, block->length);
-        reader->progress("MiB verified", at / MIB + 1, howmany(bytes, MIB));
+        progress_count("MiB verified", at / MIB + 1, howmany(bytes, MIB));
     }
     gnutls_hash_deinit(hash, digest);
     if (!code)

@@ -12,7 +12,6 @@ struct bolt_reader {
     /* Set by the caller. */
     int fd;
     struct error *error;
-    void (*progress)(void *what, uint64_t done, uint64_t of); /* `of` 0: unknown */
     /* Set by bolt_open. */
     bool has_checksum;
     uint32_t page_bytes;

@@ -1,6 +1,7 @@
 #include "storaged/etcd/import.h"
 
 #include "common/file.h"
+#include "common/progress.h"
 #include "proto/commands/token.h"
 #include "storaged/etcd/bolt.h"
 #include "storaged/etcd/import_history.h"
@@ -95,8 +96,7 @@ static int read_change(void *context, const struct bolt_entry *entry)
     if (!records_decode(entry->value, fields) || !fields[KV_KEY].bytes.length ||
         (!is_delete && !is_put_at(fields, records_load_number(key.bytes))))
         return bolt_damaged(import->reader, entry->offset, "the record of a key is invalid");
-    if (++import->changes_count % IMPORT_PROGRESS_RECORDS == 0)
-        import->reader->progress("changes read", import->changes_count, 0);
+    progress_count("changes read", ++import->changes_count, 0);
     struct place place = {entry->offset, is_delete ? 0 : entry->value.length};
     return sorter_add(import->changes, (struct sorter_item){fields[KV_KEY].bytes,
                                                             {(uint8_t *)&place, sizeof(place)},
@@ -222,9 +222,7 @@ static int sort_out(void *context, const struct sorter_item *change)
     struct import *import = context;
     struct place place;
     uint64_t later = import->later;
-    if (++import->changes_done % IMPORT_PROGRESS_RECORDS == 0 ||
-        import->changes_done == import->changes_count)
-        import->reader->progress("changes restored", import->changes_done, import->changes_count);
+    progress_count("changes restored", ++import->changes_done, import->changes_count);
     import->later = UINT64_MAX - change->number;
     memcpy(&place, change->value.bytes, sizeof(place));
     if (!bytes_compare(change->key, buffer_bytes(&import->key)))

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/file.h"
+#include "common/progress.h"
 #include "proto/reads/watch.h"
 #include "storaged/etcd/records.h"
 #include "storaged/history/recorder.h"
@@ -138,9 +139,7 @@ static int on_entry(void *context, const struct bolt_entry *entry)
         return 0;
     if (entry->key.length < REVISION_KEY_BYTES || !records_decode(entry->value, kv))
         return bolt_damaged(history->reader, entry->offset, "it has changed while it was read");
-    if (++writer->number % IMPORT_PROGRESS_RECORDS == 0 || writer->number == history->changes_count)
-        history->reader->progress("changes checked for the history", writer->number,
-                                  history->changes_count);
+    progress_count("changes checked for the history", ++writer->number, history->changes_count);
     struct change change = {.revision = records_load_number(entry->key.bytes),
                             .kind =
                                 entry->key.length > REVISION_KEY_BYTES ? WATCH_DELETE : WATCH_PUT,

@@ -9,8 +9,6 @@
 #include "storaged/etcd/sorter.h"
 #include "storaged/tree/bulk.h"
 
-#define IMPORT_PROGRESS_RECORDS 4096u
-
 /* Of a KeyValue in the file. */
 struct place {
     uint64_t offset, length; /* length 0: the key was deleted */

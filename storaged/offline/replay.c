@@ -1,5 +1,6 @@
 #include "storaged/offline/replay.h"
 
+#include "common/progress.h"
 #include "proto/contracts/backup_file.h"
 #include "storaged/offline/restore.h"
 
@@ -25,6 +26,8 @@ int replay_entry(struct store *store, const struct apply_entry *entry, struct er
     if (store_needs_later_release(store))
         return error_set(error, -EPROTONOSUPPORT, STORE_LATER_RELEASE_TEXT,
                          (unsigned long long)store_applied_index(store));
+    progress_show("applying the log at revision %llu",
+                  (unsigned long long)store_applied_index(store));
     int code = store_reserve(store, entry->data_bytes, 1);
     if (!code)
         code = store_apply(store, entry, &ignored);

@@ -1,6 +1,7 @@
 #include "storaged/offline/restore.h"
 
 #include "common/datadir.h"
+#include "common/progress.h"
 #include "common/text.h"
 #include "proto/contracts/backup_file.h"
 #include "proto/contracts/etcd_file.h"
@@ -18,7 +19,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRESS_RECORDS 65536u
 /* Enough to recognise the format: a conure.db has two meta pages, one of which may be empty. */
 #define HEAD_BYTES (2 * PAGE_BYTES)
 
@@ -27,7 +27,7 @@ struct restore {
     FILE *in;
     struct bulk *bulk; /* NULL: the file is only checked */
     enum tree_kind tree;
-    uint64_t records, keys;
+    uint64_t keys;
     struct backup_check check; /* of a backup */
     struct restored restored;  /* what the source says about its state */
     struct bolt_reader bolt;   /* of a snapshot of etcd */
@@ -53,10 +53,8 @@ static int add_record(void *context, const struct tree_record *record)
 {
     struct restore *restore = context;
     restore->keys += restore->tree == TREE_KEYS;
-    if (++restore->records % PROGRESS_RECORDS == 0)
-        tools_show_progress(restore->bulk ? "keys restored" : "keys checked", restore->keys,
-                            restore->check.has_begun ? restore->check.keys
-                                                     : restore->restored.keys);
+    if (!restore->check.has_begun) /* a backup shows its own progress */
+        progress_count("keys restored", restore->keys, restore->restored.keys);
     int code = restore->bulk ? bulk_add(restore->bulk, *record) : 0;
     if (code == BULK_OUT_OF_ORDER)
         return fail(restore, "the backup is invalid: its records are out of order");
@@ -159,21 +157,10 @@ int restore_dump(const char *path, FILE *in, struct error *error)
 
 /* ---- a snapshot of etcd ---- */
 
-/* Each phase has its own line. */
-static void show_phase(void *what, uint64_t done, uint64_t of)
-{
-    static const void *last;
-    if (what != last)
-        tools_end_progress();
-    last = what;
-    tools_show_progress(what, done, of);
-}
-
 static int read_etcd(struct restore *restore)
 {
     char *path = memory_copy_string(restore->path);
-    restore->bolt = (struct bolt_reader){
-        .fd = fileno(restore->in), .error = restore->error, .progress = show_phase};
+    restore->bolt = (struct bolt_reader){.fd = fileno(restore->in), .error = restore->error};
     int code = bolt_open(&restore->bolt);
     if (!code)
         code = import_records(&restore->bolt, dirname(path), restore->bulk, restore->is_trial,
@@ -212,7 +199,7 @@ static void describe_etcd(struct restore *restore, const struct auth_state *auth
 
 static int report_refusals(struct restore *restore)
 {
-    tools_end_progress();
+    progress_end();
     return refusals_report(&restore->refusals, stderr, restore->error);
 }
 

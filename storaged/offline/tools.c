@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "common/progress.h"
 #include "common/text_file.h"
 #include "proto/contracts/etcd_file.h"
 #include "storaged/history/change_log.h"
@@ -16,7 +17,6 @@
 #include <unistd.h>
 
 #define WRITE_BYTES (1u << 20)
-#define PROGRESS_RECORDS 65536u
 /* The largest key and value, with each byte escaped with six characters, and the other members. */
 #define LINE_BYTES_MAX (6u * (LIMIT_VALUE_BYTES_CAP + LIMIT_KEY_BYTES_CAP) + 256u)
 
@@ -35,28 +35,6 @@ int tools_lock(const char *path, struct error *error)
     return datadir_lock_outside(above, "storaged", &lock_fd, error);
 }
 
-/* ---- progress ---- */
-
-static bool shows_progress; /* the cursor is in the line */
-
-void tools_show_progress(void *context, uint64_t done, uint64_t of)
-{
-    if (!isatty(STDERR_FILENO))
-        return;
-    fprintf(stderr, "\r%llu", (unsigned long long)done);
-    if (of)
-        fprintf(stderr, " of %llu", (unsigned long long)of);
-    fprintf(stderr, " %s", (const char *)context);
-    shows_progress = true;
-}
-
-void tools_end_progress(void)
-{
-    if (shows_progress)
-        fprintf(stderr, "\n");
-    shows_progress = false;
-}
-
 /* ---- --check ---- */
 
 /* Reads all changes, which must be in order. Returns the number of findings. */
@@ -66,7 +44,8 @@ static long check_changes(const struct view *view, const struct meta *meta,
     struct change_cursor cursor;
     struct change change = {.revision = 0}, last;
     int code = change_cursor_seek(&cursor, view, 0, 0);
-    while (!code) {
+    for (uint64_t count = 0; !code; count++) {
+        progress_count("changes checked", count, 0);
         last = change;
         pager_trim_verified(view_pager(view), 0);
         code = change_cursor_next(&cursor, &change);
@@ -79,6 +58,12 @@ static long check_changes(const struct view *view, const struct meta *meta,
     if (code < 0)
         report(context, "the history is not valid");
     return code < 0;
+}
+
+void tools_count_pages(void *context, uint64_t done, uint64_t pages)
+{
+    (void)context;
+    progress_count("pages checked", done, pages);
 }
 
 long tools_check(const char *path, verify_report_fn *report, verify_progress_fn *progress,
@@ -135,8 +120,9 @@ static int dump_record(void *context, const struct tree_record *record)
     if (lineage_read_origin(&dump->lineages, record, &complete.origin))
         dump->lacks_origins = true;
     ndjson_add_record(&dump->lines, &complete);
-    if (++dump->count % PROGRESS_RECORDS == 0 && dump->shows_progress)
-        tools_show_progress("records written", dump->count, dump->keys);
+    dump->count++;
+    if (dump->shows_progress)
+        progress_count("records written", dump->count, dump->keys);
     return dump->lines.length >= WRITE_BYTES ? dump_flush(dump) : 0;
 }
 
@@ -206,8 +192,7 @@ static int load_line(struct load *load, struct error *error)
         return load_fail(load, "the key is not greater than the previous key", error);
     if (code)
         return error_set_errno(error, code, "cannot write");
-    if (load->number % PROGRESS_RECORDS == 0)
-        tools_show_progress("records read", load->number, 0);
+    progress_count("records read", load->number, 0);
     return 0;
 }
 
@@ -272,6 +257,7 @@ static int count_page(struct tree *tree, struct page_ref ref, unsigned level, st
     int code = 0;
     counts->branches += !is_leaf;
     counts->leaves += is_leaf;
+    progress_count("leaves counted", counts->leaves, 0);
     counts->leaf_used_bytes += is_leaf ? node_used_bytes(page) : 0;
     uint64_t kept = pager_verified_pages(tree->pager);
     for (unsigned slot = 0; slot < node_count(page) && !code; slot++) {
@@ -307,6 +293,7 @@ static int count_bytes(const struct view *view, struct counts *counts)
     for (; !code && !(code = cursor_peek(&cursor, &record)); code = cursor_next(&cursor)) {
         counts->key_bytes += record.key.length;
         counts->value_bytes += record.value.length;
+        progress_count("MB counted", (counts->key_bytes + counts->value_bytes) / 1000000, 0);
         pager_trim_verified(view_pager(view), 0);
     }
     return code == CURSOR_END ? 0 : code;
@@ -338,6 +325,7 @@ int tools_stat(const char *path, FILE *out, struct error *error)
     counts = all[TREE_KEYS];
     if (count_bytes(view, &counts))
         code = error_set(error, TOOLS_FAILED, "%s", pager_damage(pager));
+    progress_end();
     print_number(out, "format_version", meta.version);
     print_number(out, "transaction", meta.transaction);
     print_number(out, "applied_index", meta.applied_index);

@@ -11,18 +11,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* Shows how much is done, if stderr is a terminal. `context` is the text after the numbers. `of` is 0 if
- * it is unknown. */
-void tools_show_progress(void *context, uint64_t done, uint64_t of);
-/* Ends the line, if there is one. Called before other output. */
-void tools_end_progress(void);
-
 enum tools_outcome { TOOLS_FAILED = 1 /* begun but not finished; the error has a text */ };
 
 /* If the file belongs to a node, takes the lock of its storaged until the process ends, so that the
  * file does not change meanwhile. -EBUSY: the node is running. */
 int tools_lock(const char *path, struct error *error);
 
+/* Shows the progress of tools_check. */
+verify_progress_fn tools_count_pages;
 /* Checks the file (tree/verify.h). Returns the number of findings, or a negative errno if the file
  * cannot be opened. */
 long tools_check(const char *path, verify_report_fn *report, verify_progress_fn *progress,

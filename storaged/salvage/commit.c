@@ -1,5 +1,6 @@
 #include "storaged/salvage/commit.h"
 
+#include "common/progress.h"
 #include "storaged/tree/memtable.h"
 
 #include <errno.h>
@@ -178,6 +179,7 @@ static int find_orphans(struct walk *walk)
     for (uint64_t number = PAGE_METAS; !code && number < meta->pages; number++) {
         if (walk->reached[number / 8] >> number % 8 & 1)
             continue;
+        progress_count("pages searched for lost keys", number, meta->pages);
         commit->may_have_memtable = true;
         code = commit->orphaned.count ? add_if_leaf(commit, number) : 0;
     }
@@ -207,6 +209,8 @@ static int count_record(void *context, const struct tree_record *record)
     struct walk *walk = context;
     walk->commit->may_have_memtable |= walk->tree == TREE_SYSTEM && memtable_is_log(record->key);
     walk->commit->records += walk->tree != TREE_HISTORY;
+    progress_count("keys checked", MIN(walk->commit->records, walk->commit->meta.keys),
+                   walk->commit->meta.keys);
     return 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/file.h"
+#include "common/progress.h"
 #include "proto/contracts/differs_file.h"
 #include "storaged/offline/replay.h"
 #include "storaged/salvage/commit.h"
@@ -95,6 +96,7 @@ static int add_record(void *context, const struct tree_record *record)
         salvage->blocks++;
         bulk_allow_memtable(salvage->bulk);
     }
+    progress_count("keys copied", bulk_keys(salvage->bulk), salvage->chosen->meta.keys);
     int code = bulk_add(salvage->bulk, copy);
     return code == BULK_OUT_OF_ORDER ? 0 : code;
 }
@@ -223,6 +225,7 @@ static int write_report(struct salvage *salvage)
     ranges_describe(&losses->unleased, "without lease", report);
     for (unsigned lines = 0; shown < report->length && lines < SHOWN_LINES; shown++)
         lines += report->bytes[shown] == '\n';
+    progress_end();
     fprintf(stderr,
             "%.*s%sThe whole report is " SALVAGE_REPORT_PATH " in the new data directory.\n",
             (int)shown, (const char *)report->bytes, shown < report->length ? "...\n" : "");

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PROGRESS_PAGES 16384u
+#define PROGRESS_PAGES 256u
 
 struct check {
     struct tree *tree;

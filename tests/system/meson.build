@@ -312,6 +312,9 @@ endforeach
 test('skipped_release', find_program('cluster/skipped_release.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('progress', find_program('clients/progress.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

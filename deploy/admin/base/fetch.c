@@ -2,6 +2,7 @@
 
 #include "common/curl_ca.h"
 #include "common/datadir.h"
+#include "common/progress.h"
 #include "deploy/admin/base/user.h"
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
@@ -29,6 +30,12 @@ static size_t on_body(char *bytes, size_t one, size_t length, void *context)
         return 0; /* this ends the request */
     buffer_append(&fetched->body, bytes, length);
     return length;
+}
+
+static size_t on_file(char *bytes, size_t one, size_t length, void *file)
+{
+    progress_count("MB saved", (uint64_t)ftello(file) / 1000000, 0);
+    return fwrite(bytes, one, length, file);
 }
 
 static size_t on_header(char *bytes, size_t one, size_t length, void *context)
@@ -137,7 +144,7 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
     (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, wait_ms);
     (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, answer.reason);
     (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call.into ? 1L : 0L);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call.into ? NULL : on_body);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call.into ? on_file : on_body);
     (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, call.into ? (void *)call.into : &answer);
     (void)curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
     (void)curl_easy_setopt(easy, CURLOPT_HEADERDATA, &answer);
@@ -147,6 +154,7 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
     user_become_node(); /* libcurl opens the files that the configuration names */
     CURLcode code = lookup_code == EAI_AGAIN ? CURLE_COULDNT_RESOLVE_HOST : curl_easy_perform(easy);
     user_return();
+    progress_end();
     if (!call.url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
         strcpy(answer.reason, "nothing listens on " DATADIR_ADMIN_PATH);
     if (lookup_code == EAI_AGAIN)

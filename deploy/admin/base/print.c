@@ -1,5 +1,6 @@
 #include "deploy/admin/base/print.h"
 
+#include "common/progress.h"
 #include "common/text.h"
 
 #include <stdlib.h>
@@ -12,6 +13,7 @@ void print_escaped_list(FILE *stream, const char *format, va_list arguments)
     if (length < 0)
         return;
     text_append_escaped(&escaped, text, (size_t)length, true, -1);
+    progress_end();
     if (escaped.length)
         (void)fwrite(escaped.bytes, 1, escaped.length, stream);
     buffer_free(&escaped);

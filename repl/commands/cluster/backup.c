@@ -9,6 +9,7 @@
 
 #include "common/clock.h"
 #include "common/file.h"
+#include "common/progress.h"
 #include "common/text.h"
 #include "common/wire.h"
 #include "repl/client/interrupt.h"
@@ -26,7 +27,6 @@
 #include <unistd.h>
 
 #define SUFFIX ".partial"
-#define PROGRESS_MS 200u
 
 struct backup {
     const struct invocation *invocation;
@@ -40,21 +40,7 @@ struct backup {
     struct backup_check check;
     struct error error; /* what is wrong with the answer */
     int write_code;
-    bool shows_progress;
-    uint64_t progress_ms; /* when it was printed last */
 };
-
-/* ---- progress ---- */
-
-static void show_progress(struct backup *backup, const char *end)
-{
-    uint64_t now_ms = clock_monotonic_ms();
-    if (!backup->shows_progress || (!end[0] && now_ms < backup->progress_ms + PROGRESS_MS))
-        return;
-    backup->progress_ms = now_ms;
-    fprintf(stderr, "\r%llu of %llu keys, %.1f MB %s", (unsigned long long)backup->check.keys_read,
-            (unsigned long long)backup->check.keys, (double)backup->bytes / 1e6, end);
-}
 
 /* ---- the answer ---- */
 
@@ -136,7 +122,8 @@ static bool on_data(void *context, const char *bytes, size_t length)
     if (backup->text.length < needed && needed < BACKUP_BODY_BYTES_MAX)
         return true;
     bool is_ok = write_records(backup);
-    show_progress(backup, "");
+    progress_show("%llu of %llu keys, %.1f MB", (unsigned long long)backup->check.keys_read,
+                  (unsigned long long)backup->check.keys, (double)backup->bytes / 1e6);
     return is_ok;
 }
 
@@ -264,8 +251,6 @@ static int receive_from_server(struct backup *backup)
     do
         result = download(backup, &request, &error);
     while (is_behind(backup) && clock_monotonic_ms() < until_ms && request_pause());
-    if (backup->bytes)
-        show_progress(backup, "\n");
     if (backup->write_code)
         return fail_to_write(backup, backup->write_code);
     if (backup->error.text[0])
@@ -329,6 +314,7 @@ static int print_summary(const struct backup *backup, const char *path)
                       backup->check.time_ms ? time : "");
     if (!backup->is_stream)
         return print_result(backup->invocation, &text);
+    progress_end();
     (void)!fwrite(text.bytes, 1, text.length, stderr);
     buffer_free(&text);
     return EXIT_CODE_OK;
@@ -352,7 +338,7 @@ static int write_stream(struct backup *backup)
 
 int command_backup(const struct invocation *invocation)
 {
-    struct backup backup = {.invocation = invocation, .shows_progress = isatty(STDERR_FILENO)};
+    struct backup backup = {.invocation = invocation};
     const char *path = invocation->words[1].bytes;
     if (session_is_dash(invocation, 1))
         return write_stream(&backup);

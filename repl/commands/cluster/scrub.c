@@ -2,6 +2,7 @@
  * no request fails over to another one. */
 #include "repl/commands/functions.h"
 
+#include "common/progress.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/request.h"
 
@@ -42,6 +43,23 @@ static int show(const struct invocation *invocation, const cJSON *report, const 
     return print_result(invocation, &text);
 }
 
+/* A server of an earlier release has no figure, and no server has one while it checks its log. */
+static void show_progress(const struct invocation *invocation, const struct url_servers *server,
+                          const char *node)
+{
+    struct client_request request = {.method = "GET", .path = "/status", .servers = server};
+    if (!progress_is_due())
+        return;
+    bool is_answered = request_send(invocation, &request, &(struct error){""}) == CLIENT_ANSWERED;
+    cJSON *status = is_answered ? client_json(&invocation->session->client.answer) : NULL;
+    double percent = json_get_number(status, "scrub_percent", 0);
+    cJSON_Delete(status);
+    if (percent > 0)
+        progress_show("%s: %.0f%% checked", node, percent);
+    else
+        progress_show("%s: checking", node);
+}
+
 static int scrub_server(const struct invocation *invocation, const struct url_servers *server)
 {
     cJSON *report = NULL;
@@ -51,6 +69,7 @@ static int scrub_server(const struct invocation *invocation, const struct url_se
     for (unsigned pause_ms = 5; !strcmp(json_get_text(report, "state"), "running") &&
                                 !strcmp(json_get_text(report, "id"), id);
          pause_ms = MIN(2 * pause_ms, REPL_RETRY_MS)) {
+        show_progress(invocation, server, json_get_text(report, "node_id"));
         (void)usleep(pause_ms * 1000);
         exit_code = ask(invocation, server, "GET", &report);
     }

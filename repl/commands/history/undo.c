@@ -5,6 +5,7 @@
  * Programs parse the output of a plain --prefix, so only patterns list the skipped keys. */
 #include "repl/commands/history/undo.h"
 
+#include "common/progress.h"
 #include "common/text.h"
 #include "repl/client/listing.h"
 #include "repl/client/undoable.h"
@@ -218,6 +219,7 @@ static int write_batches(struct undo *undo)
     size_t begin = 0, end, length;
     while (!exit_code && (length = fill_batch(undo, begin, &end))) {
         bool holds = false;
+        progress_count("keys reverted", begin, undo->plan.count);
         exit_code = batch_write(undo->plan.invocation, undo->batch, length, &holds);
         for (unsigned p = 0; !exit_code && !holds && p < undo->plan.patterns_count; p++)
             exit_code = skip_raced(undo, p, begin);
@@ -249,8 +251,10 @@ static int announce(struct undo *undo)
                "the command with --at %" PRIu64,
                invocation->options->dry_run ? "dry run: " : "", transactions, undo->plan.revision);
     for (size_t at = 0;
-         !exit_code && !invocation->options->dry_run && (length = fill_batch(undo, at, &at));)
+         !exit_code && !invocation->options->dry_run && (length = fill_batch(undo, at, &at));) {
+        progress_count("keys checked", at, undo->plan.count);
         exit_code = batch_check_rights(invocation, undo->batch, length);
+    }
     return exit_code;
 }
 

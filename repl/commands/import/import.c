@@ -3,6 +3,7 @@
  * import that finds little to do needs few requests. */
 #include "repl/commands/functions.h"
 
+#include "common/progress.h"
 #include "common/text.h"
 #include "proto/contracts/etcd_file.h"
 #include "repl/client/request.h"
@@ -14,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 struct item {
     size_t at, key_bytes, value_bytes; /* in struct import.bytes: the key, then the value */
@@ -188,8 +188,7 @@ static int finish_group(struct import *import)
     import->count = 0;
     import->is_unsorted = false;
     import->bytes.length = 0;
-    if (isatty(STDERR_FILENO))
-        fprintf(stderr, "\r%" PRIu64 " keys", import->keys);
+    progress_count(options->dry_run ? "keys compared" : "keys imported", import->keys, 0);
     return exit_code;
 }
 
@@ -350,8 +349,6 @@ int command_import(const struct invocation *invocation)
                         ? FAIL(invocation, EXIT_CODE_USAGE,
                                "name a file; the standard input contains the commands")
                         : read_file(import);
-    if (import->keys && isatty(STDERR_FILENO))
-        fprintf(stderr, "\n");
     if (!exit_code)
         exit_code = finish(import);
     else if (import->written)

@@ -1,5 +1,6 @@
 #include "repl/commands/keys/delete_prefix.h"
 
+#include "common/progress.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 #include "repl/client/undoable.h"
@@ -83,6 +84,7 @@ int delete_prefix(const struct invocation *invocation)
     if (!exit_code)
         exit_code = delete_range(&deletion);
     while (!exit_code && !deletion.is_done) {
+        progress_count("keys deleted", deletion.deleted, 0);
         exit_code = find_end(&deletion);
         if (!exit_code)
             exit_code = delete_range(&deletion);

@@ -1,5 +1,6 @@
 #include "repl/commands/keys/plan.h"
 
+#include "common/progress.h"
 #include "common/text.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/listing.h"
@@ -131,8 +132,11 @@ static int check(struct plan *plan, size_t batches)
     int exit_code = check_sizes(plan, false);
     if (!exit_code)
         exit_code = check_sizes(plan, true);
-    for (size_t at = 0; !exit_code && batches > 1 && at < count_of(plan); at += batch_at(plan, at))
+    for (size_t at = 0; !exit_code && batches > 1 && at < count_of(plan);
+         at += batch_at(plan, at)) {
+        progress_count("changes checked", at, count_of(plan));
         exit_code = batch_check_rights(plan->invocation, changes_of(plan) + at, batch_at(plan, at));
+    }
     return exit_code;
 }
 
@@ -182,6 +186,7 @@ static int write_all(struct plan *plan)
     interrupt_catch();
     while (!exit_code && done < count_of(plan)) {
         bool holds = false;
+        progress_count("changes applied", done, count_of(plan));
         sent = interrupt_requested ? 0 : batch_at(plan, done);
         exit_code = sent ? batch_write(plan->invocation, changes_of(plan) + done, sent, &holds)
                          : FAIL(plan->invocation, EXIT_CODE_FAILURE, "interrupted");

@@ -2,25 +2,17 @@
  * at once. */
 #include "repl/commands/functions.h"
 
+#include "common/progress.h"
 #include "repl/client/listing.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <unistd.h>
 
 struct scan {
     const struct invocation *invocation;
     struct listing listing;
     struct buffer text; /* of the page */
     bool is_export;
-    bool shows_progress;
 };
-
-static void show_progress(const struct scan *scan, const char *end)
-{
-    if (scan->shows_progress)
-        fprintf(stderr, "\r%" PRIu64 " keys%s", scan->listing.keys, end);
-}
 
 /* An export writes the newline of a page's last line only with the next page or the end. So if it is
  * interrupted, its last line is incomplete, and import notices that. */
@@ -29,9 +21,10 @@ static int print_page(void *context)
     struct scan *scan = context;
     bool keeps_newline = scan->is_export && scan->text.length;
     scan->text.length -= keeps_newline;
-    int exit_code = print_result(scan->invocation, &scan->text);
+    if (scan->text.length && scan->invocation->session->display.out_is_terminal)
+        progress_end();
+    int exit_code = print_part(scan->invocation, &scan->text);
     buffer_append(&scan->text, "\n", keeps_newline);
-    show_progress(scan, "");
     return exit_code;
 }
 
@@ -41,7 +34,6 @@ static int scan_all(struct scan *scan)
     const struct options *options = invocation->options;
     struct listing *listing = &scan->listing;
     bool is_json = options->json || scan->is_export;
-    scan->shows_progress = !invocation->session->display.out_is_terminal && isatty(STDERR_FILENO);
     listing->invocation = invocation;
     listing->at = options->at;
     listing->keys_only = options->keys_only;
@@ -58,7 +50,6 @@ static int scan_all(struct scan *scan)
             record_append(&listing->record, options->format, &scan->text);
     if (exit_code && scan->text.length && !scan->is_export)
         (void)print_page(scan); /* what has arrived */
-    show_progress(scan, "\n");
     listing_free(listing);
     return exit_code;
 }

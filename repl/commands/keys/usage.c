@@ -1,6 +1,7 @@
 /* The command du: the rows of GET /usage as a table. */
 #include "repl/commands/functions.h"
 
+#include "common/progress.h"
 #include "common/text.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
@@ -9,14 +10,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 struct usage {
     const struct invocation *invocation;
     struct buffer lines; /* the rows and the last line, as the server has sent them */
     cJSON *last;         /* NULL: it has not arrived */
     struct error error;  /* from the line with which the server has given up */
-    bool has_shown_progress;
 };
 
 /* ---- the request ---- */
@@ -36,9 +35,8 @@ static bool on_line(void *context, char *line, size_t length)
         (void)error_set(&usage->error, 0, "%s", json_get_text(object, "detail"));
     } else if (!cJSON_HasObjectItem(object, "progress")) {
         buffer_append(&usage->lines, line, length + 1);
-    } else if (isatty(STDERR_FILENO)) {
-        (void)fprintf(stderr, "\r%.0f keys", json_get_number(object, "progress", 0));
-        usage->has_shown_progress = true;
+    } else {
+        progress_show("%.0f keys read", json_get_number(object, "progress", 0));
     }
     if (cJSON_HasObjectItem(object, "total"))
         usage->last = object;
@@ -88,8 +86,6 @@ static int request_usage(struct usage *usage, struct word prefix)
         request.query = (const char *)query.bytes;
         result = request_send(invocation, &request, &error);
     }
-    if (usage->has_shown_progress)
-        (void)fprintf(stderr, "\r\033[K");
     int exit_code = usage->error.text[0]
                         ? FAIL(invocation, EXIT_UNAVAILABLE, "%s", usage->error.text)
                         : request_check(invocation, &request, result, &error);

@@ -27,6 +27,10 @@ binaries += shared_module('wall_clock_preload', 'wall_clock_preload.c', name_pre
 binaries += shared_module('slow_sync_preload', 'slow_sync_preload.c', name_prefix: '',
   implicit_include_directories: false)
 
+# Preloaded into the commands by system/clients/progress.py.
+binaries += shared_module('coarse_clock_preload', 'coarse_clock_preload.c', name_prefix: '',
+  implicit_include_directories: false)
+
 # Preloaded into the daemons by etcd_compat/differential/run.py.
 binaries += shared_module('cold_store_preload', link_whole: cold_store, name_prefix: '', implicit_include_directories: false)
 

@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/move/source.h"
 
 #include "common/crc32c.h"
+#include "common/progress.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -177,9 +178,15 @@ int source_read_snapshot(struct source *source, source_part_fn *take, void *cont
     struct etcd_snapshot_response part;
     int code = etcd_stream_open(source_client(source), ETCD_SNAPSHOT, NULL, &stream, error);
     int own_code = 0;
+    uint64_t bytes = 0;
     while (!code && !own_code &&
-           !(code = etcd_stream_next(stream, MOVE_SLOW_CALL_MS_MAX, &part, error)))
+           !(code = etcd_stream_next(stream, MOVE_SLOW_CALL_MS_MAX, &part, error))) {
+        bytes += part.blob.length;
+        progress_count("MB of the snapshot received", bytes / 1000000,
+                       (bytes + part.remaining_bytes) / 1000000);
         own_code = take(context, part.blob, error);
+    }
+    progress_end();
     etcd_stream_free(stream);
     return code && code != -ENODATA ? source_outcome(code) : own_code;
 }

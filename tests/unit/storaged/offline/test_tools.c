@@ -5,7 +5,6 @@
 #include "storaged/offline/tools.h"
 
 #include <errno.h>
-#include <pty.h>
 #include <unistd.h>
 
 #define OTHER_FILE "other.db"
@@ -212,32 +211,8 @@ START_TEST(test_tools_stat_counts)
 }
 END_TEST
 
-/* So that the result is not in the same line. */
-START_TEST(test_tools_end_the_line_of_their_progress)
-{
-    static const char expected[] = "\r5 of 9 keys\r\n";
-    char output[100] = "";
-    int terminal, other, former = dup(STDERR_FILENO);
-    ck_assert_int_eq(openpty(&terminal, &other, NULL, NULL, NULL), 0);
-    ck_assert_int_ge(dup2(other, STDERR_FILENO), 0);
-    tools_end_progress();
-    tools_show_progress("keys", 5, 9);
-    tools_end_progress();
-    tools_end_progress();
-    ck_assert_int_ge(dup2(former, STDERR_FILENO), 0);
-    close(former);
-    close(other);
-    size_t length = 0;
-    for (ssize_t got = 1; got > 0 && length<sizeof(output) - 1; length += got> 0 ? (size_t)got : 0)
-        got = read(terminal, output + length, sizeof(output) - 1 - length);
-    ck_assert_str_eq(output, expected);
-    close(terminal);
-}
-END_TEST
-
 UNIT_MAIN("tools", test_tools_dump_looks_like_a_scan, test_tools_load_restores_the_same_store,
           test_tools_load_without_lines_is_an_empty_store,
           test_tools_load_refuses_invalid_lines_and_leaves_no_file,
           test_tools_load_accepts_any_line_ends_and_a_byte_order_mark,
-          test_lines_escapes_and_spaces_are_understood, test_tools_stat_counts,
-          test_tools_end_the_line_of_their_progress)
+          test_lines_escapes_and_spaces_are_understood, test_tools_stat_counts)
