@@ -24,7 +24,7 @@ ALLOWED = {
     "common/config": ["common"],
     "common/process": ["common", "common/config"],
     "common/bus": COMMON,
-    "proto": [*COMMON, "common/bus"],
+    "proto": [*COMMON, "common/bus", CONTRACTS],
     "proto/raft": ["proto", *COMMON, "common/bus", CONTRACTS, "raftd/core"],  # the struct of a Raft message
     "proto/commands": ["proto", "proto/raft", "proto/reads", *COMMON],
     "proto/reads": ["proto", "common"],
