@@ -50,11 +50,11 @@ function samplesAt(times, {samples}) {
 }
 
 /** [{name, style, values}]: a value that is not known is undefined or null. */
-function linesOf(kind, members) {
+function linesOf(kind, times, members) {
   if (kind.value)
     return members.map(({id, style, samples}) =>
       ({name: id, style, values: samples.map(sample => sample && kind.value(sample))}));
-  return kind.parts.map(([name, value], style) => ({name, style, values: members[0].samples.map((_, at) => {
+  return kind.parts.map(([name, value], style) => ({name, style, values: times.map((_, at) => {
     const known = members.map(({samples}) => samples[at] && value(samples[at])).filter(Number.isFinite);
     return known.length ? kind.merge(known) : undefined;
   })}));
@@ -120,7 +120,7 @@ export function openPlots(place) {
         ({id: member.id, style, samples: samplesAt(times, member)}));
       const marks = leadersOf(times, members);
       const picked = members.filter(member => !id || member.id === id);
-      shown = kinds.map(kind => ({times, marks, lines: linesOf(kind, picked)}));
+      shown = kinds.map(kind => ({times, marks, lines: linesOf(kind, times, picked)}));
       plots.forEach((plot, at) => plot.show(shown[at]));
       if (chosen)
         choose(Math.max(0, times.indexOf(chosen)));
