@@ -7,6 +7,7 @@
 #include "repl/commands/functions.h"
 
 #include "common/clock.h"
+#include "common/progress.h"
 #include "common/text.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/request.h"
@@ -154,13 +155,22 @@ static int check_samples(struct waiter *waiter, const cJSON *nodes)
     return 0;
 }
 
+static int check_snapshot(struct waiter *waiter, const cJSON *snapshot)
+{
+    if (!snapshot) {
+        progress_end();
+        return 0;
+    }
+    progress_show("%s", json_get_text(snapshot, "message"));
+    return error_set(&waiter->problem, -EAGAIN, "%s", json_get_text(snapshot, "message"));
+}
+
 static int check_cluster(struct waiter *waiter)
 {
     cJSON *status = NULL, *nodes = NULL;
     int code = ask(waiter, (struct client_request){.path = "/status"}, &status);
-    const cJSON *snapshot = json_get(status, "snapshot");
-    if (snapshot)
-        code = error_set(&waiter->problem, -EAGAIN, "%s", json_get_text(snapshot, "message"));
+    if (!code)
+        code = check_snapshot(waiter, json_get(status, "snapshot"));
     if (!code && (!json_get_text(status, "leader_id")[0] ||
                   strcmp(json_get_text(status, "membership"), "member") != 0))
         code = error_set(&waiter->problem, -EAGAIN, "%s: %s", json_get_text(status, "node_id"),
@@ -215,6 +225,7 @@ int command_wait(const struct invocation *invocation)
         (void)poll(NULL, 0,
                    waiter.client->answer.status == 401 ? REPL_TOKEN_RETRY_MS : REPL_RETRY_MS);
     }
+    progress_end();
     cJSON_Delete(waiter.before);
     if (!code && waiter.warning.text[0])
         (void)FAIL(invocation, EXIT_CODE_OK, "warning: %s", waiter.warning.text);

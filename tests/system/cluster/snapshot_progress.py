@@ -5,7 +5,9 @@ usage: snapshot_progress.py BUILD [CLASS[.CASE]]
 """
 import json
 import os
+import pty
 import re
+import select
 import subprocess
 import sys
 import unittest
@@ -85,6 +87,17 @@ class Case(unittest.TestCase):
             self.assertRegex(doctor, rf"membership: .*receiving a snapshot: {PROGRESS}\n +Wait\. The node then")
             self.assertNotRegex(doctor, "(?i)salvage|restart (it|the node)")
 
+    def check_wait_on_a_terminal(self) -> None:
+        terminal, device = pty.openpty()
+        command = [f"{BUILD}/conure-repl", f"--data-dir={self.leader.data}", "wait"]
+        with open(terminal, "rb", 0) as screen, open(device, "wb") as errors:
+            with subprocess.Popen(command, stderr=errors) as waiting:
+                try:
+                    self.leader.wait_until("a line", lambda: select.select([screen], [], [], 0)[0])
+                    self.assertRegex(screen.read(200).decode(), f"^\rn2 is receiving a snapshot: {PROGRESS}")
+                finally:
+                    waiting.kill()
+
     def expect_none(self, *nodes: Node) -> None:
         for node in nodes:
             node.wait_until("no snapshot", lambda: not snapshot_at(node))
@@ -102,6 +115,7 @@ class Join(Case):
         self.begin_join()
         for node in self.cluster.nodes:
             self.check_views(node)
+        self.check_wait_on_a_terminal()
         self.assertEqual(snapshot_at(self.leader)["keys_total"], KEYS)
         self.assertRegex(self.leader.shell("members"),
                          rf"\nn2 +staging +connected +unknown \(snapshot: {PROGRESS}\) +\S+ +{self.node.url}$")
