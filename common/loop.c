@@ -427,6 +427,7 @@ int loop_run(struct loop *loop)
 
 void loop_stop(struct loop *loop, int code)
 {
+    if (!loop->stopped || code) /* a regular end in the same turn must not hide a failure */
+        loop->stop_code = code;
     loop->stopped = true;
-    loop->stop_code = code;
 }

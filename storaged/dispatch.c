@@ -65,7 +65,7 @@ void storaged_on_progress(void *context)
     if (!storaged->server)
         return;
     (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_APPLYING, NULL);
-    bus_server_flush(storaged->server);
+    (void)bus_server_flush(storaged->server);
 }
 
 /* Applies entries until the reply is full or the time is over. Returns 0 or the error of
@@ -386,6 +386,11 @@ static bool works_without_store(uint16_t type)
            type == PROTO_INSTALL_CHUNK || type == PROTO_INSTALL_END;
 }
 
+static bool is_served_in_drain(uint16_t type)
+{
+    return type == PROTO_SCAN_NEXT || type == PROTO_SCAN_CLOSE || type == PROTO_STORE_STATUS;
+}
+
 /* raftd relies on the order of its calls, except for those that read a snapshot. */
 static void storaged_on_request(void *context, struct bus_request *request)
 {
@@ -397,6 +402,8 @@ static void storaged_on_request(void *context, struct bus_request *request)
         storaged_refuse(request);
         return;
     }
+    if (storaged->drain_end_ms && !is_served_in_drain(request->type))
+        return;
     if (storaged->damage.is_unusable && !works_without_store(request->type)) {
         bus_refuse(&request->route, PROTO_STATUS_DAMAGED, storaged->damage.found.text);
         return;
@@ -458,6 +465,22 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
     token_calls_on_gone(storaged->token_calls, link);
 }
 
+/* The results of writes may be queued behind large replies, and raftd counts them as delivered. */
+static void stop_if_drained(struct storaged *storaged)
+{
+    if (loop_now_ms(storaged->loop) >= storaged->drain_end_ms ||
+        (!scans_are_open(storaged->scans) && bus_server_flush(storaged->server)))
+        loop_stop(storaged->loop, EXIT_CODE_OK);
+}
+
+void storaged_begin_drain(struct storaged *storaged)
+{
+    if (storaged->drain_end_ms)
+        return;
+    storaged->drain_end_ms = loop_now_ms(storaged->loop) + STORAGED_DRAIN_MS_MAX;
+    loop_again_at(storaged->loop, &storaged->drain_timer, storaged->drain_end_ms);
+}
+
 static void storaged_at_turn_end(void *context)
 {
     struct storaged *storaged = context;
@@ -481,6 +504,8 @@ static void storaged_at_turn_end(void *context)
     }
     if (storaged->archive) /* in every turn, because a timer also begins checkpoints */
         archive_on_turn_end(storaged->archive);
+    if (storaged->drain_end_ms && storaged->server)
+        stop_if_drained(storaged);
 }
 
 static bool storaged_has_front(void *context, uint64_t front)
@@ -510,6 +535,7 @@ void storaged_stop_listening(struct storaged *storaged)
 {
     storaged->scrub_steps.route = (struct bus_route){0};
     storaged->recheck.install = NULL;
+    loop_timer_cancel(storaged->loop, &storaged->drain_timer);
     bus_server_free(storaged->server);
     storaged->server = NULL;
 }

@@ -28,6 +28,10 @@
 #include "storaged/store/eval.h"
 #include "storaged/store/store.h"
 
+/* Stopping waits so long for open scans and unsent replies. All other requests wait meanwhile, so this is
+ * less than the time after which raftd takes storaged for hung. */
+#define STORAGED_DRAIN_MS_MAX 500u
+
 struct storaged {
     struct loop *loop;
     struct store *store;
@@ -67,6 +71,8 @@ struct storaged {
     /* raftd gets its STORE_STATUS reply (`status_route`) when the install has ended */
     bool must_report_status;
     struct bus_route status_route;
+    uint64_t drain_end_ms; /* 0: it is not stopping */
+    struct loop_timer drain_timer;
 };
 
 /* Listens on DATADIR_STORAGED_URL. All other members of `storaged` must be set. Errors as in
@@ -74,6 +80,9 @@ struct storaged {
 int storaged_listen(struct storaged *storaged, struct error *error);
 /* Starts the continuous backup, if one is wanted and can begin. Returns 0 or a negative errno. */
 int storaged_start_archive(struct storaged *storaged);
+/* Stops the loop when open scans have ended and all replies are sent. New requests get no reply, so their
+ * callers repeat them with the next process. */
+void storaged_begin_drain(struct storaged *storaged);
 /* Closes all connections. The store may still work afterwards, to finish a checkpoint. */
 void storaged_stop_listening(struct storaged *storaged);
 /* The callback for install_options.on_ended: answers the requests that waited for the end. */

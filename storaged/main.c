@@ -189,9 +189,8 @@ static int run_moments(void)
 
 static void on_stop_signal(void *context, int signal_number)
 {
-    struct storaged *storaged = context;
     (void)signal_number;
-    loop_stop(storaged->loop, EXIT_CODE_OK);
+    storaged_begin_drain(context);
 }
 
 static void on_checkpoint_failed(void *context, int code)

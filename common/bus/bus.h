@@ -224,8 +224,9 @@ bool bus_server_has_client(const struct bus_server *server, uint64_t name);
 /* Sends a message without a call to the client with this name. False: it is not connected. `body` is as
  * in bus_call. */
 bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body);
-/* As bus_client_flush, for all clients. */
-void bus_server_flush(struct bus_server *server);
+/* As bus_client_flush, for all clients. Returns whether the kernel has taken all messages;
+ * bus_server_free discards the others. */
+bool bus_server_flush(struct bus_server *server);
 /* Sends a reply. It is lost if the caller has disconnected, or if the route consists of zeros because
  * nobody waits for the reply. `body` is as in bus_call. */
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body);

@@ -105,11 +105,16 @@ bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, st
     return route.link != 0;
 }
 
-void bus_server_flush(struct bus_server *server)
+bool bus_server_flush(struct bus_server *server)
 {
-    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
-        if (server->links[i].is_greeted)
-            bus_stream_flush(server->links[i].stream);
+    size_t unsent_bytes = 0;
+    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++) {
+        if (!server->links[i].is_greeted)
+            continue;
+        bus_stream_flush(server->links[i].stream);
+        unsent_bytes += bus_stream_unsent_bytes(server->links[i].stream);
+    }
+    return !unsent_bytes;
 }
 
 void bus_refuse(const struct bus_route *route, uint16_t status, const char *text)

@@ -389,6 +389,11 @@ int scans_on_close(struct scans *scans, struct bus_request *request)
     return 0;
 }
 
+bool scans_are_open(const struct scans *scans)
+{
+    return !TAILQ_EMPTY(&scans->list);
+}
+
 void scans_on_gone(struct scans *scans, uint64_t link)
 {
     struct session *session = TAILQ_FIRST(&scans->list), *next;

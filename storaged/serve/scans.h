@@ -27,5 +27,6 @@ void scans_free(struct scans *scans);
 int scans_on_open(struct scans *scans, struct bus_request *request);
 int scans_on_next(struct scans *scans, struct bus_request *request);
 int scans_on_close(struct scans *scans, struct bus_request *request);
+bool scans_are_open(const struct scans *scans);
 /* The client has disconnected. */
 void scans_on_gone(struct scans *scans, uint64_t link);

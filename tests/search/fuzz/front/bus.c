@@ -258,9 +258,10 @@ bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, st
     world_fail("unexpected message %u without a call", type);
 }
 
-void bus_server_flush(struct bus_server *server)
+bool bus_server_flush(struct bus_server *server)
 {
     (void)server;
+    return true;
 }
 
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)
