@@ -59,6 +59,7 @@ static void on_read(struct queue *queue, unsigned status, const struct etcd_key_
     } else if (own == count) {
         write_key(campaign, 0, NULL);
     } else if (own && campaign->written) {
+        campaign->txn.call.is_queued = true;
         queue_wait(queue, keys[own - 1].key);
     } else if (own) {
         write_key(campaign, keys[own].create_revision, &keys[own - 1]);

@@ -357,10 +357,11 @@ static bool is_waiting(const struct call *call)
            !request->rpc;
 }
 
-/* A call that has just arrived gets the time to take a lock that is free. */
-static bool delays_drain(const struct request *request)
+/* A call may still take a lock that is free, or that becomes so just after it has arrived. */
+static bool delays_drain(const struct call *call)
 {
-    return request->server->is_draining &&
+    const struct request *request = call->request;
+    return request->server->is_draining && call->is_queued &&
            (clock_monotonic_us() - request->started_us) / 1000 >= HTTPD_DRAIN_IDLE_MS_MAX;
 }
 
@@ -373,7 +374,7 @@ void call_check_waiting(struct front *front)
             continue;
         if (!call_has_access(call->request))
             call_give_up(call, PROTO_STATUS_NO_TOKEN);
-        else if (delays_drain(call->request) || front->server.is_diverting)
+        else if (delays_drain(call) || front->server.is_diverting)
             call_give_up(call, PROTO_STATUS_UNAVAILABLE);
     }
 }

@@ -23,6 +23,7 @@ struct call {
     struct read read; /* what the method reads and writes: request->read and request->write */
     struct write write;
     bool has_changed_members; /* so no error may say that nothing was done */
+    bool is_queued;           /* it has had to wait for another client's lock */
     enum encoding encoding;
     struct buffer body;  /* of the request; the message points into it */
     struct arena arena;  /* the rest of the message, and what else the method needs */
