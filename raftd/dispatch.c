@@ -262,7 +262,7 @@ static void raftd_at_turn_end(void *context)
     node_state_flush(&raftd->node_state, raftd->server, node_state_of(raftd));
     if (raftd->writes.is_draining && proposals_is_empty(raftd->proposals) &&
         router_is_idle(raftd->router) && quota_checks_are_idle(raftd->quota_checks) &&
-        !is_handing_over(raftd))
+        !is_handing_over(raftd) && availability_is_acknowledged(raftd->availability))
         loop_stop(raftd->loop, EXIT_CODE_OK);
 }
 

@@ -93,6 +93,20 @@ int inherit_shared_fd(void)
     return fd > STDERR_FILENO && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? fd : -1;
 }
 
+void inherit_mark_restart(int shared_fd, enum inherit_restart daemon, bool is_restarting)
+{
+    struct flock lock = {
+        .l_type = is_restarting ? F_WRLCK : F_UNLCK, .l_start = daemon, .l_len = 1};
+    (void)fcntl(shared_fd, F_SETLK, &lock); /* without it, the restart looks like a crash */
+}
+
+bool inherit_is_restarting(enum inherit_restart daemon)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_start = daemon, .l_len = 1};
+    int fd = inherit_shared_fd();
+    return fd >= 0 && !fcntl(fd, F_GETLK, &lock) && lock.l_type != F_UNLCK;
+}
+
 unsigned inherit_listen_fds(void)
 {
     const char *pid = getenv("LISTEN_PID");

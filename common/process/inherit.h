@@ -37,6 +37,12 @@ int inherit_listen_fd(void);
 /* Returns the descriptor, or -1 if there is none. */
 int inherit_shared_fd(void);
 
+/* While the launcher restarts storaged or raftd on purpose, it locks this byte of the front ends' shared
+ * memory. A lock needs no disk, ends with the launcher, and means nothing to other releases. */
+enum inherit_restart { INHERIT_RESTART_STORAGED = 1024, INHERIT_RESTART_RAFTD = 1025 };
+void inherit_mark_restart(int shared_fd, enum inherit_restart daemon, bool is_restarting);
+bool inherit_is_restarting(enum inherit_restart daemon);
+
 /* Pass a descriptor to a child that already runs, over a socket pair. -1: the parent has closed it. */
 void inherit_send_fd(int socket_fd, int fd);
 int inherit_receive_fd(int socket_fd);

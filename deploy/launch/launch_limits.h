@@ -30,6 +30,12 @@
  * connected to it: twice LIMIT_RECONNECT_MS_MAX. */
 #define LAUNCH_RECONNECT_MS 200u
 
+/* Requests wait for a planned restart of raftd or storaged for so long after it has begun. Then they are
+ * refused, as after a crash. This is twice the time limit of a write. */
+#define LAUNCH_PLANNED_MS_MAX 10000u
+/* The same after the new process is ready: enough to connect, and for an election. */
+#define LAUNCH_PLANNED_READY_MS_MAX 3000u
+
 /* A daemon that is ready but has not sent WATCHDOG=1 for this time is killed and started again.
  * Clients may have to wait for this, so the time is short. Daemons send the message every 2.5
  * seconds, also during long operations (common/process/watchdog.h). The time is divided into periods with a

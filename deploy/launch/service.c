@@ -9,7 +9,6 @@
 
 #include "common/clock.h"
 #include "common/logger.h"
-#include "common/process/inherit.h"
 #include "common/signal_names.h"
 
 #include <assert.h>
@@ -230,6 +229,31 @@ static void act_note_exit(struct service *service)
         logger_info("child_stopped", "child=%s reason=\"%s\"", service->name, service->last_exit);
 }
 
+/* ---- planned restarts ---- */
+
+static void end_planned(void *context)
+{
+    struct service *service = context;
+    loop_timer_cancel(service->loop, &service->planned_timer);
+    inherit_mark_restart(service->share_fd, service->mark, false);
+}
+
+/* Called for each new state, before its action: the mark precedes SIGTERM. */
+static void update_planned(struct service *service)
+{
+    struct loop_timer *timer = &service->planned_timer;
+    uint64_t now_ms = clock_monotonic_ms();
+    if (service->state == STATE_RESTARTING) {
+        inherit_mark_restart(service->share_fd, service->mark, true);
+        loop_timer_set(service->loop, timer, now_ms + LAUNCH_PLANNED_MS_MAX, end_planned, service);
+    } else if (service->state == STATE_READY && loop_timer_is_set(timer)) {
+        loop_timer_set(service->loop, timer, now_ms + LAUNCH_PLANNED_READY_MS_MAX, end_planned,
+                       service);
+    } else if (service->state != STATE_STARTING) {
+        end_planned(service);
+    }
+}
+
 /* ---- events ---- */
 
 void service_event(struct service *service, enum event event)
@@ -251,7 +275,10 @@ void service_event(struct service *service, enum event event)
     if (service->is_surplus && (event == EVENT_START || event == EVENT_RESTART))
         event = EVENT_STOP;
     struct transition transition = state_transition(service->state, event);
+    bool is_new = service->state != transition.next;
     service->state = transition.next;
+    if (is_new && service->mark)
+        update_planned(service);
     actions[transition.action](service);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/loop.h"
+#include "common/process/inherit.h"
 #include "deploy/launch/child.h"
 #include "deploy/launch/plan.h"
 #include "deploy/launch/relay.h"
@@ -75,6 +76,11 @@ struct service {
     uint64_t checked_ms;  /* when it last asked for a restart (INHERIT_REPLACED) */
     int exit_code;        /* of the last process; 128 + signal if it was killed */
     char last_exit[64];   /* the reason as text; "" if no process has exited */
+
+    /* For the front ends, which wait for a planned restart. */
+    int share_fd;
+    enum inherit_restart mark;       /* 0: the daemon is a front end itself */
+    struct loop_timer planned_timer; /* set while the mark is */
 };
 
 /* Handles a command. */

@@ -3,6 +3,7 @@
 #include "httpd/api/condition.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
+#include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/writes/key_limits.h"
 #include "httpd/backend/writes/writes.h"
@@ -108,6 +109,8 @@ void answer_too_many_keys(struct request *request)
 void answer_unavailable(struct request *request, const char *detail)
 {
     struct problem problem;
+    if (reconnect_await_restart(request))
+        return;
     problem_set(&problem, HTTP_SERVICE_UNAVAILABLE, "%s", detail);
     set_leader(&problem, NULL);
     availability_explain(request->front, &problem);
@@ -147,6 +150,8 @@ void answer_status(struct request *request, unsigned status, const struct leader
         answer_not_leader(request, hint);
         return;
     }
+    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_await_restart(request))
+        return;
     if (status == PROTO_STATUS_NO_TOKEN && access_is_outdated(request->front))
         status = PROTO_STATUS_UNAVAILABLE;
     if (access_is_refusal(status))

@@ -9,6 +9,7 @@
 #include "httpd/api/watch_request.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
+#include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/reads/changes.h"
 #include "httpd/backend/status/availability_watch.h"
@@ -387,6 +388,8 @@ static void refuse_event_source(struct request *request, const char *reason)
 static void refuse(struct request *request, unsigned status)
 {
     const char *reason = liveness_reason(request->front->liveness), *accept = request->head.accept;
+    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_await_restart(request))
+        return;
     if (is_endless(request->data) && accept && !strcmp(accept, "text/event-stream"))
         refuse_event_source(request, reason);
     else if (reason && !availability_is_joining(request->front)) /* raftd knows more about that */

@@ -77,6 +77,7 @@ static void at_turn_end(void *context)
     uint32_t conditions = front_conditions(front);
     if (diversion_at_turn_end(front, conditions))
         reconnect_serve(front); /* they need not wait any longer */
+    reconnect_at_turn_end(front);
     availability_tell_forwarding(front);
     initial_token_at_turn_end(front);
     upgrade_at_turn_end(front);

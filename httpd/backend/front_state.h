@@ -20,6 +20,8 @@ struct upstream {
     struct bus_client *client;
     uint64_t connections;                  /* how often it was connected */
     const struct bus_converter *converter; /* NULL, unless it is of the previous release */
+    struct loop_timer restart_timer;       /* looks for the end of a planned restart */
+    bool was_restarting;                   /* at the end of the last turn */
 };
 
 /* Counts refusals, so that a client cannot flood the audit log (audit.h). */

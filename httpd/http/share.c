@@ -126,12 +126,10 @@ void share_open(enum share_kind kind)
     own = (unsigned)kind * LIMIT_FRONTS_MAX + daemon_number() - 1;
     share_fd = inherit_shared_fd();
     share = map_common(share_fd);
-    if (!share && share_fd >= 0) {
-        (void)close(share_fd);
-        share_fd = -1;
-    }
-    if (!share)
+    if (!share) {
+        share_fd = -1; /* it stays open for inherit_is_restarting */
         share = memory_new_zeroed(1, sizeof(*share));
+    }
     if (share_fd >= 0)
         (void)lock_part(own, F_SETLKW, F_WRLCK); /* share_forget_ended needs it for a moment */
     clear(&share->parts[own]);

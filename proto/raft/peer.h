@@ -85,6 +85,7 @@ struct peer_state {
 MESSAGE_FORMAT(peer_report, peer_state)
 NUMBER_FORMAT(peer_diverged) /* at this index, the state of the addressee is wrong */
 
+/* Also the body of RETURNED, in which a raftd that stops gives a call back to its front end. */
 struct peer_forward {
     uint16_t type; /* of the call */
     uint64_t term; /* the sender was in this term when it sent the request */

@@ -193,6 +193,17 @@ static void give_back(struct pending_lease *pending)
         request_return(pending->leases->options.returned, request);
 }
 
+/* storaged may be restarting. The request waits for it, or for the transfer of leadership that
+ * follows FEED_DISCONNECTED_MS_MAX. */
+static void end_unsent(struct pending_lease *pending)
+{
+    const struct feed *feed = pending->leases->options.feed;
+    if (!feed_is_up(feed) && feed_outage_ms(feed) < 2 * FEED_DISCONNECTED_MS_MAX)
+        give_back(pending);
+    else
+        refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
+}
+
 static void add_clear(struct buffer *into, uint64_t id)
 {
     struct buffer command = {0};
@@ -229,6 +240,10 @@ static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_
     leases->uses--;
     leases->probe_ms = loop_now_ms(leases->options.loop) + LEASES_PROBE_MS;
     pending->read = 0;
+    if (bus_is_disconnect(end)) {
+        give_back(pending);
+        return;
+    }
     if (end != BUS_REPLIED ||
         (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED && type != PROTO_RENEWED)) {
         refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
@@ -290,7 +305,7 @@ static void use(struct pending_lease *pending, uint64_t index_min)
     pending->read = READ_CONFIRMED;
     if (bus_call(feed_storaged(leases->options.feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX,
                  on_used, pending)) {
-        refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
+        end_unsent(pending);
         pending->read = 0;
     } else if (!leases->uses++) {
         leases->probe_ms = now_ms + LEASES_PROBE_MS;

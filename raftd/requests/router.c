@@ -245,11 +245,29 @@ static void forward(struct router *router, struct request *request)
 
 /* ---- routing ---- */
 
+/* A raftd that is stopping begins no change, and waits for no election. */
+static bool must_hand_back(const struct router *router, const struct request *request)
+{
+    return router->options.writes->is_draining &&
+           (rule_of(router, request)->retry == IF_REFUSED || !router->raft->leader);
+}
+
+/* The front end keeps no copy of a write, so it gets the whole call, for the next raftd. */
+static void hand_back(struct request *request)
+{
+    request = request_keep(request, 0);
+    bus_reply(&request->route, PROTO_RETURNED,
+              &(struct buffer){.bytes = request->message.bytes, .length = request->message.length});
+    request_free(request);
+}
+
 static void route(struct router *router, struct request *request)
 {
     const struct raft *raft = router->raft;
     bool is_for_leader = rule_of(router, request)->server == LEADER;
-    if (is_for_leader && must_hold(router, request))
+    if (is_for_leader && must_hand_back(router, request))
+        hand_back(request);
+    else if (is_for_leader && must_hold(router, request))
         hold(router, request);
     else if (is_for_leader && raft->leader && raft->leader != raft->self &&
              is_forwardable(router, request) &&

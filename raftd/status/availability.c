@@ -314,6 +314,17 @@ void availability_on_gone(struct availability *availability, uint64_t link)
     }
 }
 
+bool availability_is_acknowledged(const struct availability *availability)
+{
+    const struct waiting *front;
+    LIST_FOREACH(front, &availability->fronts, others)
+    {
+        if (!((const struct front *)front)->is_waiting)
+            return false;
+    }
+    return true;
+}
+
 bool availability_must_forward(const struct availability *availability, uint64_t link)
 {
     const struct front *front = waiting_of(&availability->fronts, link);

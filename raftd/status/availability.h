@@ -36,6 +36,9 @@ void availability_on_call(struct availability *availability, const struct bus_ro
                           const struct availability_call *call);
 /* The front end has disconnected. */
 void availability_on_gone(struct availability *availability, uint64_t link);
+/* Whether each front end has asked again since the last change. After it has learned that raftd stops for a
+ * restart, it does so only when it has all its replies, and then sends no further request. */
+bool availability_is_acknowledged(const struct availability *availability);
 /* Whether the front end needs its requests to be forwarded, whatever follower_mode is. */
 bool availability_must_forward(const struct availability *availability, uint64_t link);
 /* A member of another cluster says that this node's address belongs to its cluster. */

@@ -636,9 +636,11 @@ static int check_tokens_are_known(const struct request *request, struct problem 
     const struct access *access = request->front->access;
     if (access->version && (!access->is_outdated || request->route->access == ACCESS_TOKEN))
         return 0;
-    return problem_set(
-        problem, HTTP_SERVICE_UNAVAILABLE, "storaged %s, so this node does not know who may use it",
-        access->is_outdated ? "cannot read the tokens or users" : "is not available");
+    problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
+                "storaged %s, so this node does not know who may use it",
+                access->is_outdated ? "cannot read the tokens or users" : "is not available");
+    problem->is_undecided = upstream_is_restarting(request->front, UPSTREAM_STORAGED);
+    return HTTP_SERVICE_UNAVAILABLE;
 }
 
 int access_check_login(const struct request *request, struct problem *problem)

@@ -21,6 +21,9 @@ struct refresh {
 static void end_round(struct refresh *refresh, enum request_knowledge knowledge)
 {
     refresh->is_in_round = false;
+    if (knowledge != KNOWLEDGE_CURRENT && upstreams_are_restarting(refresh->front))
+        while (!TAILQ_EMPTY(&refresh->confirming))
+            request_move(TAILQ_FIRST(&refresh->confirming), &refresh->waiting);
     while (!TAILQ_EMPTY(&refresh->confirming))
         request_resume(TAILQ_FIRST(&refresh->confirming), knowledge);
 }
@@ -59,7 +62,7 @@ void refresh_at_turn_end(struct refresh *refresh)
 {
     struct front *front = refresh->front;
     front->is_refreshing = refresh->is_in_round || !TAILQ_EMPTY(&refresh->waiting);
-    if (!front->is_refreshing || refresh->is_in_round)
+    if (!front->is_refreshing || refresh->is_in_round || upstreams_are_restarting(front))
         return;
     if (loop_now_ms(front->loop) < refresh->next_round_ms) {
         loop_again_at(front->loop, &refresh->timer, refresh->next_round_ms);
@@ -80,7 +83,8 @@ static void on_timeout(struct request *request)
 bool refresh_hold(struct request *request)
 {
     struct front *front = request->front;
-    if (request->knowledge != KNOWLEDGE_LOCAL || !upstreams_are_up(front))
+    if (request->knowledge != KNOWLEDGE_LOCAL || !upstream_is_expected(front, UPSTREAM_RAFTD) ||
+        !upstream_is_expected(front, UPSTREAM_STORAGED))
         return false;
     front->is_refreshing = true;
     request_stop_waiting(request);

@@ -8,6 +8,7 @@
 #include "httpd/http/share.h"
 #include "proto/convert/convert.h"
 #include "proto/message.h"
+#include "proto/raft/peer.h"
 #include "proto/reads/scan.h"
 
 #include <assert.h>
@@ -32,20 +33,20 @@ static const struct rpc_row rows[] = {
     /* call and reply, in flight, time, what it does */
     {RAFTD(PROPOSE, RESULT),                            HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES},
     {RAFTD(PROPOSE_SINCE, RESULT),                      HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES, .counts_as = PROTO_PROPOSE},
-    {RAFTD(READ_INDEX, READ_INDEX_OK),                  HTTPD_READ_INDEX_CALLS_MAX, GIVEN,                    READS},
-    {RAFTD(RAFT_STATUS, RAFT_STATUS_OK),                1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
+    {RAFTD(READ_INDEX, READ_INDEX_OK),                  HTTPD_READ_INDEX_CALLS_MAX, GIVEN,                    READS, .is_idempotent = true},
+    {RAFTD(RAFT_STATUS, RAFT_STATUS_OK),                1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {RAFTD(JOIN, MEMBERS_OK),                           HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(REMOVE, MEMBERS_OK),                         HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(TRANSFER, MEMBERS_OK),                       HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(MEMBER_EDIT, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
     {RAFTD(RESET_CLOCK, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
-    {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
-    {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
+    {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true, .is_status = true},
+    {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true},
     {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES},
-    {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
-    {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
-    {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
-    {RAFTD(SCRUB, SCRUB_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
+    {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true},
+    {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
+    {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
+    {RAFTD(SCRUB, SCRUB_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {DATA(READ, READ_OK),                               2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
     {DATA(EVALUATE, EVALUATED),                         2,                          GIVEN,                    READS},
     {DATA(EVALUATE, EVALUATED),                         1,                          GIVEN,                    READS, .class = RPC_LONG},
@@ -193,17 +194,31 @@ static bool is_up(const struct front *front, const struct rpc_row *row)
                             : upstream_is_connected(front, row->peer);
 }
 
+/* Whether the calls of the row wait for a planned restart. */
+static bool is_held(const struct front *front, const struct rpc_row *row)
+{
+    return row->peer == UPSTREAM_RAFTD && !row->is_status && upstreams_hold_calls(front);
+}
+
+/* The next AVAILABILITY lets a raftd that is stopping exit, so all other replies must have arrived. */
+static bool delays_exit(const struct front *front, const struct rpc_row *row)
+{
+    return row->call == PROTO_AVAILABILITY && front->pulse.calls_in_flight &&
+           (front->availability.conditions & IS(raftd_stopped)) &&
+           upstream_is_restarting(front, UPSTREAM_RAFTD);
+}
+
 static void on_timer(void *context)
 {
     struct rpc *rpc = context;
-    bool was_possible = is_up(rpc->front, rpc->row);
+    bool is_up_now = is_up(rpc->front, rpc->row), is_held_now = is_held(rpc->front, rpc->row);
     struct loop *loop = rpc->front->loop;
-    if (was_possible && loop_now_ms(loop) < rpc->deadline_ms) { /* the peer has just come back */
+    if ((is_up_now || is_held_now) && loop_now_ms(loop) < rpc->deadline_ms) { /* since a moment */
         loop_timer_set(loop, &rpc->timer, rpc->deadline_ms, on_timer, rpc);
         return;
     }
     stop_waiting(rpc);
-    end(rpc, was_possible ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
+    end(rpc, is_up_now && !is_held_now ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 /* Connections take turns, so that a burst of one does not make the calls of others time out. */
@@ -224,12 +239,40 @@ static void wait(struct rpc *rpc)
     rpc->front->rpcs->waiting_count++;
 }
 
+static bool begins_with(const struct wire_reader *reply, unsigned status)
+{
+    return reply->left >= 2 && wire_load_u16(reply->at) == status;
+}
+
 /* Whether the call is sent again, because the other process is busy. Such messages are short, so
  * the call still has its body. */
 static bool is_repeated(const struct rpc *rpc, const struct wire_reader *reply)
 {
-    return rpc->row->busy_ms && rpc->options.on_end && reply->left >= 2 &&
-           wire_load_u16(reply->at) == PROTO_STATUS_BUSY;
+    return rpc->row->busy_ms && rpc->options.on_end && begins_with(reply, PROTO_STATUS_BUSY);
+}
+
+static bool has_failed_for_restart(const struct rpc *rpc, enum bus_end bus_end,
+                                   const struct wire_reader *reply)
+{
+    return rpc->row->is_idempotent && rpc->options.on_end &&
+           (bus_is_disconnect(bus_end) ||
+            (reply && begins_with(reply, PROTO_STATUS_UNAVAILABLE))) &&
+           is_held(rpc->front, rpc->row);
+}
+
+/* raftd has done nothing. Its reply may arrive before the news that it is stopping. */
+static void on_returned(struct rpc *rpc, struct wire_reader *body)
+{
+    struct peer_forward call;
+    rpc->front->availability.conditions |= IS(raftd_stopped);
+    if (!rpc->options.on_end || peer_forward_decode(body, &call) ||
+        !is_held(rpc->front, rpc->row)) {
+        end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
+        return;
+    }
+    rpc->body.length = 0;
+    buffer_append(&rpc->body, call.body, call.body_bytes);
+    wait(rpc);
 }
 
 static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct wire_reader *body)
@@ -246,7 +289,11 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
         front->pulse.calls_in_flight--;
     if (bus_end == BUS_REPLIED && type != row->reply && row->is_poll)
         queue_of(front, row)->pause_end_ms = loop_now_ms(front->loop) + HTTPD_POLL_PAUSE_MS;
-    if (bus_end == BUS_REPLIED && type == PROTO_REFUSED) {
+    if (bus_end == BUS_REPLIED && type == PROTO_RETURNED && row->peer == UPSTREAM_RAFTD) {
+        on_returned(rpc, body);
+    } else if (has_failed_for_restart(rpc, bus_end, body)) {
+        wait(rpc);
+    } else if (bus_end == BUS_REPLIED && type == PROTO_REFUSED) {
         uint16_t status = wire_get_u16(body);
         logger_warning("call_refused", "message=%s peer=%s status=%s",
                        proto_entry_of(row->call)->name, upstream_name(row->peer),
@@ -281,6 +328,8 @@ static uint64_t pause_end_ms(const struct front *front, const struct rpc_row *ro
 static bool is_possible(const struct front *front, const struct rpc_row *row)
 {
     if (front->is_forwarding_untold && front->forwards && needs_pulse(row))
+        return false;
+    if (is_held(front, row) || delays_exit(front, row))
         return false;
     return queue_of(front, row)->in_flight < row->calls_max && is_up(front, row) &&
            loop_now_ms(front->loop) >= pause_end_ms(front, row);
@@ -352,7 +401,7 @@ static void send_waiting(struct front *front, const struct rpc_row *row)
     }
     if (rpc && until_ms > now_ms && (!loop_timer_is_set(timer) || until_ms < timer->due_ms))
         loop_again_at(front->loop, timer, until_ms);
-    if (is_up(front, row))
+    if (is_up(front, row) || is_held(front, row))
         return;
     TAILQ_FOREACH(rpc, &queue->waiting, link)
     {

@@ -6,6 +6,9 @@
  * long the reply may take, and whether it changes something. Each call ends exactly once, so the caller
  * needs no code for a lost connection or a full queue.
  *
+ * During a planned restart (upstreams_hold_calls), calls for the leader wait here. So do those that the old
+ * raftd hands back, and those that it has lost or refused if they are idempotent.
+ *
  * The caller of a long poll calls again however it has ended, as long as the daemon is connected. After a
  * refusal, that call waits here for HTTPD_POLL_PAUSE_MS. */
 #pragma once
@@ -79,6 +82,8 @@ struct rpc_row {
     unsigned ms_max;    /* until the reply; 0: rpc_options has the time */
     bool changes;       /* without a reply, it is unknown what was done */
     bool is_poll;       /* a long poll */
+    bool is_status;     /* raftd reports on itself, so the call waits for no restart */
+    bool is_idempotent; /* and so short that the call keeps its body */
     unsigned pace_ms;   /* while writes wait for their results, only one is sent in this time */
     unsigned busy_ms;   /* if the reply begins with BUSY, the call is sent again after this time */
     uint16_t counts_as; /* a call whose queue and limit it shares; 0: it has its own */

@@ -355,7 +355,7 @@ static void reads_send_queue(struct reads *reads, struct read_queue *queue)
             break;
 }
 
-/* Without storaged, reads wait until it is connected again; without raftd, they fail. */
+/* Without storaged, reads wait until it is connected again; without raftd, they fail, unless it is restarting. */
 static void leave_lost_upstreams(struct reads *reads)
 {
     struct request_list *const lists[] = {&reads->new, &reads->confirmed.requests,
@@ -364,7 +364,8 @@ static void leave_lost_upstreams(struct reads *reads)
         for (unsigned i = 0; i < sizeof(lists) / sizeof(*lists); i++)
             while (!TAILQ_EMPTY(lists[i]))
                 reconnect_await(TAILQ_FIRST(lists[i]));
-    else if (!upstream_is_connected(reads->front, UPSTREAM_RAFTD))
+    else if (!upstream_is_connected(reads->front, UPSTREAM_RAFTD) &&
+             !upstreams_hold_calls(reads->front))
         answer_all(&reads->new, PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
@@ -389,7 +390,7 @@ void reads_add(struct reads *reads, struct request *request)
     const struct front *front = reads->front;
     const struct read *read = request->read;
     bool may_ask = read->is_local ? availability_allows_local_reads(front)
-                                  : upstream_is_up(front, UPSTREAM_RAFTD);
+                                  : upstream_is_expected(front, UPSTREAM_RAFTD);
     bool has_storaged = upstream_is_up(front, UPSTREAM_STORAGED);
     request_trace(request, read->is_local || !has_storaged ? TRACE_READ : TRACE_QUORUM);
     if (!has_storaged) {

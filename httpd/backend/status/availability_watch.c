@@ -58,6 +58,7 @@ void availability_tell_forwarding(struct front *front)
 void availability_watch_on_up(struct front *front)
 {
     front->availability.version = 0;
+    front->availability.conditions &= ~IS(raftd_stopped);
     tell(front, 0, on_reply, &front->availability_rpc);
 }
 

@@ -76,8 +76,10 @@ static void end(struct renewal *renewal, const struct renewed_record *result)
 
 void renewal_expire(struct renewal *renewal)
 {
-    end(renewal, &(struct renewed_record){.status = renewal->is_sent ? PROTO_STATUS_UNKNOWN
-                                                                     : PROTO_STATUS_BUSY});
+    uint16_t unsent = upstreams_hold_calls(renewal->renewals->front) ? PROTO_STATUS_UNAVAILABLE
+                                                                     : PROTO_STATUS_BUSY;
+    end(renewal,
+        &(struct renewed_record){.status = renewal->is_sent ? PROTO_STATUS_UNKNOWN : unsent});
 }
 
 static void on_timeout(void *context)
@@ -106,9 +108,11 @@ static void enqueue(struct queue *queue, struct renewal *renewal, unsigned pause
 static bool is_repeated(const struct renewal *renewal, unsigned status)
 {
     const struct front *front = renewal->renewals->front;
-    return (status == PROTO_STATUS_UNAVAILABLE || status == PROTO_STATUS_UNKNOWN) &&
-           renewal->options.is_repeated && !front->pulse.is_lost &&
-           loop_now_ms(front->loop) < renewal->arrived_ms + HTTPD_RECONNECT_MS_MAX;
+    if (status != PROTO_STATUS_UNAVAILABLE && status != PROTO_STATUS_UNKNOWN)
+        return false;
+    return upstreams_hold_calls(front) ||
+           (renewal->options.is_repeated && !front->pulse.is_lost &&
+            loop_now_ms(front->loop) < renewal->arrived_ms + HTTPD_RECONNECT_MS_MAX);
 }
 
 /* The renewal is in no list. */
@@ -192,7 +196,7 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
 static bool may_send(const struct front *front, const struct queue *queue)
 {
     return queue->calls < queue->calls_max &&
-           (rpc_is_possible(front, PROTO_RENEW) || !upstream_is_up(front, UPSTREAM_RAFTD));
+           (rpc_is_possible(front, PROTO_RENEW) || !upstream_is_expected(front, UPSTREAM_RAFTD));
 }
 
 static void send_waiting(struct renewals *renewals, struct queue *queue)

@@ -173,7 +173,8 @@ static void write_answer(struct request *request, const struct result_record *re
 
 static void on_timeout(struct request *request)
 {
-    bool is_held = request->list == &request->front->writes->held;
+    bool is_held =
+        request->list == &request->front->writes->held || upstreams_hold_calls(request->front);
     if (request->slot && request->connection && !request->server->is_draining)
         request_overrun(request, OVERRUN_WRITE_TIME);
     fail(request,
@@ -513,7 +514,7 @@ void writes_add(struct writes *writes, struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    if (!upstream_is_up(writes->front, UPSTREAM_RAFTD)) {
+    if (!upstream_is_expected(writes->front, UPSTREAM_RAFTD)) {
         fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
@@ -536,7 +537,8 @@ void writes_at_turn_end(struct writes *writes)
         release(writes, TAILQ_FIRST(&writes->held));
     if (!writes_are_pending(writes))
         return;
-    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD))
+    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD) &&
+        !upstreams_hold_calls(writes->front))
         writes_refuse_unsent(writes);
     for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
         if (can_send(writes, kind))

@@ -15,14 +15,14 @@ static bool is_listed(uint16_t number)
     return false;
 }
 
-/* Except HELLO and its answers, which the bus handles. */
+/* Except HELLO and its answers, which the bus handles, and RETURNED, which may answer any call. */
 START_TEST(test_rpc_covers_the_message_table)
 {
     unsigned count = 0;
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         bool sent = entry->kind == PROTO_KIND_CALL && entry->from == PROTO_ROLE_HTTPD;
         bool received = entry->kind == PROTO_KIND_REPLY && entry->to == PROTO_ROLE_HTTPD;
-        if (!sent && !received)
+        if ((!sent && !received) || entry->number == PROTO_RETURNED)
             continue;
         count++;
         ck_assert_msg(is_listed(entry->number), "%s", entry->name);

@@ -181,7 +181,10 @@ START_TEST(test_time_of_a_drain)
     storaged.hangs = true;
     ck_assert_uint_eq(status_of(call_propose(1, 1)), PENDING);
     raftd_begin_drain(&raftd);
-    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_UNAVAILABLE);
+    uint64_t last_index = core()->terms.last_index;
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), HANDED_BACK);
+    ck_assert_uint_eq(core()->terms.last_index, last_index);
+    ck_assert_uint_eq(status_of(call_read()), PROTO_STATUS_OK);
     world_advance(RAFTD_DRAIN_MS_MAX - 1);
     ck_assert(!has_stopped);
     world_advance(1);

@@ -187,7 +187,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
         call->status = reply.status;
         memcpy(call->reason, reply.reason, sizeof(call->reason));
     } else {
-        call->status = wire_get_u16(body);
+        call->status = type == PROTO_RETURNED ? HANDED_BACK : wire_get_u16(body);
     }
 }
 

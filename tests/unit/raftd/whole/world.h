@@ -17,9 +17,10 @@
     type __wrap_##name(__VA_ARGS__)
 
 #define ELECTION_MS 1000u
-#define STEP_MS 200u    /* of world_advance */
-#define OTHER 2u        /* the number of the member "n2" */
-#define PENDING 0xffffu /* the status of a call without a reply */
+#define STEP_MS 200u        /* of world_advance */
+#define OTHER 2u            /* the number of the member "n2" */
+#define PENDING 0xffffu     /* the status of a call without a reply */
+#define HANDED_BACK 0xfffeu /* and of one that came back in RETURNED */
 
 extern struct raftd raftd;
 extern struct config config;
