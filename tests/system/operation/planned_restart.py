@@ -7,6 +7,7 @@ The class Previous needs the programs of the previous release in $CONURE_PREVIOU
 import collections
 import concurrent.futures
 import contextlib
+import fcntl
 import itertools
 import json
 import os
@@ -255,6 +256,15 @@ class Gate(Case):
         wait_for("the new process waits", self.waiting.exists)
         return command
 
+    def is_marked(self):
+        """Whether the launcher has locked INHERIT_RESTART_RAFTD. The lock would also lapse by itself."""
+        with open(f"/proc/{self.node.pid('httpd')}/fd/4", "rb") as shared:
+            try:
+                fcntl.lockf(shared, fcntl.LOCK_SH | fcntl.LOCK_NB, 1, 1025)
+            except BlockingIOError:
+                return True
+        return False
+
     def send(self, line, body=None):
         """Returns a future of the status, after the request was sent."""
         connection = connect(self.node.http)
@@ -278,10 +288,13 @@ class Gated(Gate):
             self.assertEqual(command.wait(), 0)
 
     def test_restart_that_fails_ends_the_wait(self):
-        self.begin_restart("raftd")
+        command = self.begin_restart("raftd")
+        self.assertTrue(self.is_marked())
         requests = [self.send("GET /kv/key"), self.send("PUT /kv/key", "w")]
         self.broken.touch()
         self.closed.unlink()
+        self.assertEqual(command.wait(), 1)
+        self.assertFalse(self.is_marked())
         self.assertEqual([each.result() for each in requests], [503, 503])
         self.assertEqual(self.send("GET /kv/key").result(), 503)  # it now crashes in a loop
         self.broken.unlink()
@@ -292,6 +305,7 @@ class Gated(Gate):
         self.begin_restart("raftd")
         read = self.send("GET /kv/key")
         self.assertEqual(launch(self.node, "stop", "raftd").wait(), 0)
+        self.assertFalse(self.is_marked())
         self.assertEqual([read.result(), self.send("GET /kv/key").result()], [503, 503])
 
     def test_crash_after_a_restart_is_not_planned(self):
@@ -299,6 +313,7 @@ class Gated(Gate):
         self.closed.touch()
         os.kill(self.node.pid("raftd"), signal.SIGKILL)
         wait_for("the new process waits", self.waiting.exists)
+        self.assertFalse(self.is_marked())
         self.assertEqual(self.send("GET /kv/key").result(), 503)
 
 
