@@ -5,6 +5,7 @@
 
 #include "common/accepted_config.h"
 #include "common/buffer.h"
+#include "common/config/token_text.h"
 #include "common/config/value.h"
 #include "common/crc32c.h"
 #include "common/datadir.h"
@@ -97,6 +98,8 @@ static int check_ca(const char *path, struct error *error)
     gnutls_datum_t text;
     gnutls_x509_crt_t *list = NULL;
     unsigned count = 0;
+    if (!path[0])
+        return 0;
     if (stat(path, &status) || access(path, R_OK))
         return error_set_errno(error, -errno, "cannot read tls_ca %s", path);
     if (!S_ISREG(status.st_mode) || gnutls_load_file(path, &text))
@@ -113,21 +116,25 @@ static int check_ca(const char *path, struct error *error)
                                 "cannot use tls_ca %s: expected certificates in PEM format", path);
 }
 
-/* Also the files of unchanged keys count: their content may be new, and the next start needs it. */
-static int check_files(const struct config *config, struct error *error)
+static int check_certificates(const struct config *config, struct error *error)
 {
-    int code = start_check_files(config, error);
-    if (!code)
-        code = certificate_open(config, error);
+    int code = certificate_open(config, error);
     certificate_close();
-    return code || !config->tls_ca[0] ? code : check_ca(config->tls_ca, error);
+    return code;
 }
 
-/* The old daemons stop first, so new ones that cannot start would interrupt the node. */
+/* The old daemons stop first, so new ones that cannot start would interrupt the node. Daemons that
+ * stay do not need their files: an operator may have deleted the initial token. */
 static int check_new_daemons(const struct config *config, struct error *error)
 {
-    int code = check_files(config, error);
-    return code || !is_outdated(config, SCOPE_FRONTS) ? code : capacity_check(config, error);
+    int code = check_ca(config->tls_ca, error);
+    if (!code && is_outdated(config, SCOPE_RAFTD))
+        code = start_check_files(config, error);
+    if (code || !is_outdated(config, SCOPE_FRONTS))
+        return code;
+    code = token_text_check(config->initial_token_file, error);
+    code = code ? code : check_certificates(config, error);
+    return code ? code : capacity_check(config, error);
 }
 
 /* httpd only shows the seeds. raftd, which uses them, gets them in a file. */
@@ -281,7 +288,8 @@ int reload_check_files(const struct config *unused, int words_count, char **word
     if (!code && take_changes(&config, SCOPE_NODE, NULL, NULL))
         code = error_set(&error, -EINVAL, "the configuration has changed, too: restart the node");
     if (!code)
-        code = check_files(&config, &error);
+        code = start_check_files(&config, &error);
+    code = code ? code : check_certificates(&config, &error);
     printf("%s", code ? error.text : "ok");
     return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }

@@ -164,7 +164,6 @@ class Reload(unittest.TestCase):
         self.expect(0, "has not changed", quota=QUOTA)
 
     def test_every_named_file_is_checked(self):
-        """Whether its key or only its content has changed, and whichever daemon the other changes concern."""
         folder = self.node.folder
         files = {key: folder / key for key in ("tls_cert", "tls_key", "tls_ca", "tls_client_ca", "members_file",
                                                "cluster_key_file", "initial_token_file")}
@@ -186,12 +185,16 @@ class Reload(unittest.TestCase):
             with self.subTest(key=key, flaw=flaw):
                 kept = path.rename(folder / "kept")
                 make(path)
-                try:
-                    self.expect(1, rf"\Aconure-launch: [^\n]*nothing was changed: [^\n]*{path}[^\n]*\n\Z", quota=QUOTA)
+                try:  # this setting concerns raftd and the front ends
+                    self.expect(1, rf"\Aconure-launch: [^\n]*nothing was changed: [^\n]*{path}[^\n]*\n\Z",
+                                bootstrap_quorum="all")
                 finally:
                     path.rmdir() if path.is_dir() else path.unlink(missing_ok=True)
                     kept.rename(path)
         self.assertEqual(daemons(self.node), before)
+        files["tls_ca"].unlink()
+        self.expect(1, "nothing was changed: cannot read tls_ca .*No such file", quota=QUOTA)
+        files["initial_token_file"].unlink()  # only daemons that start need it
         files["tls_ca"].write_text(output_of("openssl", "x509", "-trustout", "-in", files["tls_cert"]))
         self.expect(0, "quota: applied", quota=QUOTA)
 
