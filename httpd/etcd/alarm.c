@@ -12,6 +12,8 @@
 /* After space was made, raftd notices it within a second. */
 #define SPACE_WAIT_MS 3000u
 #define SPACE_RETRY_MS 50u
+/* It then reports disk_full for five more seconds (raftd/disk/disk_space.h). */
+#define SPACE_DOUBT_MS 6000u
 
 struct alarm_call {
     struct call call; /* first */
@@ -39,6 +41,15 @@ static void forget_refusals(void)
 
 /* ---- disarming ---- */
 
+/* As in etcd, the alarm ends as soon as it is disarmed, and the next refusal raises it again. */
+static bool was_just_disarmed(const struct front *front)
+{
+    for (const struct share_part *part = NULL; (part = share_next(part));)
+        if (part->disarmed_ms && loop_now_ms(front->loop) < part->disarmed_ms + SPACE_DOUBT_MS)
+            return true;
+    return false;
+}
+
 static void answer(struct alarm_call *call)
 {
     call->response.header = call_header(&call->call, 0);
@@ -49,6 +60,7 @@ static void on_written(struct request *request, const struct result_record *reco
 {
     (void)record;
     forget_refusals();
+    share_own()->disarmed_ms = loop_now_ms(request->front->loop);
     answer(request->data);
 }
 
@@ -98,6 +110,8 @@ static void on_status(struct request *request, const struct node_status *node)
     }
     call->response.alarms = call->alarms;
     uint32_t conditions = front_conditions_after(request->front, node, COLLECT_STORE);
+    if (was_just_disarmed(request->front))
+        conditions &= ~IS(disk_full) | front_condition_of_store(&node->store);
     add_alarm(call, conditions_with(conditions, ALARM_NOSPACE) || count_refusals(),
               ETCD_ALARM_NOSPACE);
     bool is_full = call->response.alarms_count;

@@ -98,15 +98,6 @@ static void put_processes(struct buffer *into, const struct node_status *node,
                   (double)node->store.process.cpu_us / 1e6);
 }
 
-static void put_histogram(struct buffer *into, const char *name, const char *labels,
-                          const struct histogram *histogram)
-{
-    uint64_t bounds_us[HISTOGRAM_BUCKETS];
-    for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
-        bounds_us[i] = histogram_bound_us(i);
-    prometheus_histogram(into, name, labels, bounds_us, histogram->buckets, histogram->sum_us);
-}
-
 static void put_peer_counters(struct buffer *into, const struct raft_status *raft)
 {
     static const struct {
@@ -138,13 +129,13 @@ static void put_raft(struct buffer *into, const struct raft_status *raft)
                       pings[] = "etcd_network_peer_round_trip_time_seconds";
     char label[LABEL_BYTES];
     prometheus_head(into, syncs, "histogram", "Time to write and sync a batch of the log.");
-    put_histogram(into, syncs, "", &raft->metrics.syncs);
+    prometheus_durations(into, syncs, "", &raft->metrics.syncs);
     prometheus_head(into, pings, "histogram", "Time from a ping to its response.");
     for (unsigned i = 0; i < raft->servers_count; i++)
         if (raft_status_is_peer(raft, i))
-            put_histogram(into, pings,
-                          member_label("To", identity_of_server(&raft->servers[i]), label),
-                          &raft->peers[i].round_trips);
+            prometheus_durations(into, pings,
+                                 member_label("To", identity_of_server(&raft->servers[i]), label),
+                                 &raft->peers[i].round_trips);
     put_peer_counters(into, raft);
 }
 

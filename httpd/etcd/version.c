@@ -36,6 +36,9 @@ static void on_status(struct request *request, const struct node_status *node)
     uint32_t conditions = front_conditions_after(request->front, node, needs_of(request));
     unsigned effects =
         FAILS_LIVEZ | FAILS_STORE | (is_serializable(request) ? 0 : FAILS_QUORUM | ALARM_CORRUPT);
+    /* This is kubeadm's liveness probe, and a restart would interrupt the repair of a damaged log. */
+    if (is_serializable(request) && front_condition_of_store(&node->store) != IS(damaged))
+        conditions &= ~IS(damaged);
     if (uri_has(&request->uri, "exclude", "NOSPACE"))
         conditions &= ~conditions_with(conditions, ALARM_NOSPACE);
     answer_health(request, !conditions_with(conditions, effects));

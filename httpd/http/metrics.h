@@ -10,6 +10,16 @@
 #define METRICS_GRPC_CODES 17u
 #define METRICS_GRPC_CANCELED 1u
 
+enum request_outcome {
+    OUTCOME_SERVED,    /* also with an error that the client has caused */
+    OUTCOME_FAILED,    /* also if the client has given up after HTTPD_SLOW_MS */
+    OUTCOME_SENT_AWAY, /* gRPC retries it, usually at another endpoint */
+    OUTCOMES_COUNT,
+    /* Requests that are not for keys, leases or locks; redirects; and watches, streams and waits for a
+     * lock, which a client or a restart ends. */
+    OUTCOME_NONE = OUTCOMES_COUNT,
+};
+
 struct metrics_route {
     uint64_t answers[METRICS_STATUSES_COUNT];
     uint64_t buckets[METRICS_BUCKETS_COUNT];      /* not cumulative */

@@ -39,3 +39,12 @@ void prometheus_histogram(struct buffer *into, const char *name, const char *lab
     put_series(into, name, "_count", labels);
     buffer_printf(into, "%llu\n", count);
 }
+
+void prometheus_durations(struct buffer *into, const char *name, const char *labels,
+                          const struct histogram *histogram)
+{
+    uint64_t bounds_us[HISTOGRAM_BUCKETS];
+    for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
+        bounds_us[i] = histogram_bound_us(i);
+    prometheus_histogram(into, name, labels, bounds_us, histogram->buckets, histogram->sum_us);
+}

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/buffer.h"
+#include "common/histogram.h"
 
 #include <stdint.h>
 
@@ -13,3 +14,5 @@ void prometheus_sample(struct buffer *into, const char *name, const char *labels
 /* The buckets are not cumulative. The last one has the bound 0. */
 void prometheus_histogram(struct buffer *into, const char *name, const char *labels,
                           const uint64_t *bounds_us, const uint64_t *buckets, uint64_t sum_us);
+void prometheus_durations(struct buffer *into, const char *name, const char *labels,
+                          const struct histogram *histogram);

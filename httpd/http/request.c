@@ -639,8 +639,10 @@ void request_end(struct request *request)
         request_trace(request, TRACE_OTHER);
         server->on_slow(request);
     }
-    if (request->counts)
+    if (request->counts) {
         request->counts->ended[request->grpc_code]++;
+        server->share->figures.outcomes[request_outcome(request)]++;
+    }
     request->counts = NULL;
     busy_request_end(&request->busy);
     request_stop_waiting(request);

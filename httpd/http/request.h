@@ -20,6 +20,7 @@
 #include "httpd/http/budget.h"
 #include "httpd/http/busy_request.h"
 #include "httpd/http/head.h"
+#include "httpd/http/metrics.h"
 #include "httpd/http/overrun.h"
 #include "httpd/http/pool.h"
 #include "httpd/http/problem.h"
@@ -153,6 +154,9 @@ static inline bool request_has_answer(const struct request *request)
 {
     return request->state == REQUEST_REFUSED || request->state == REQUEST_ANSWERED;
 }
+
+/* At its end. */
+enum request_outcome request_outcome(const struct request *request);
 
 /* ---- called by the connection ---- */
 

@@ -30,6 +30,7 @@ struct route;
 struct share_figures {
     /* Counters. They continue when the process is replaced. */
     struct metrics metrics;
+    uint64_t outcomes[OUTCOME_NONE + 1];
     uint64_t backend_calls[SHARE_CALLS_MAX];
     uint64_t watch_events;
     uint64_t overruns[OVERRUNS_COUNT];
@@ -71,6 +72,7 @@ struct share_part {
     uint64_t tokens_version; /* that it knows (backend/auth/access.h) */
     uint64_t started_ms;     /* of the process; 0: it was told to stop */
     uint64_t short_lives;    /* of its predecessors, in a row */
+    uint64_t disarmed_ms;    /* when it last disarmed etcd's alarm NOSPACE */
     struct share_figures figures;
     struct attempts attempts;
     struct busy busy;

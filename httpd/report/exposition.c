@@ -8,6 +8,7 @@
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/status/expiring.h"
 #include "httpd/backend/status/figures.h"
+#include "httpd/backend/status/front_health.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/prometheus.h"
@@ -259,6 +260,16 @@ static void put_node(struct buffer *into, const struct front *front, const struc
         buffer_printf(into, "conure_daemon_up{daemon=\"etcdd\"} %d\n", share_is_up(SHARE_ETCDD));
 }
 
+static void put_conditions(struct buffer *into, uint32_t conditions)
+{
+    put_head(into, "conure_node_condition", "1 if the node has this condition.");
+#define CONDITION(bit, name, ...)                                                                  \
+    prometheus_sample(into, "conure_node_condition", "condition=\"" #name "\"",                    \
+                      (conditions & IS(name)) != 0);
+#include "proto/status/conditions.def"
+#undef CONDITION
+}
+
 static void put_members(struct buffer *into, const struct raft_status *raft)
 {
     unsigned voters = 0;
@@ -312,6 +323,9 @@ static void put_raft(struct buffer *into, const struct raft_status *raft)
                raft->leader.raft_address[0] != '\0');
     put_members(into, raft);
     put_figures(into, raft, raft_figures, COUNT(raft_figures));
+    static const char syncs[] = "conure_raft_log_sync_duration_seconds";
+    prometheus_head(into, syncs, "histogram", "Time to write and fsync a batch of the log.");
+    prometheus_durations(into, syncs, "", &raft->metrics.syncs);
     put_peers(into, raft);
     put_snapshot(into, &raft->snapshot);
 }
@@ -388,8 +402,22 @@ static void put_overruns(struct buffer *into, const struct share_figures *total)
                       (unsigned long long)total->overruns[limit]);
 }
 
+static void put_outcomes(struct buffer *into, const struct totals *totals)
+{
+    static const char *const apis[SHARE_KINDS] = {[SHARE_HTTPD] = "http", [SHARE_ETCDD] = "etcd"};
+    static const char *const names[OUTCOMES_COUNT] = {"served", "failed", "sent_away"};
+    put_head(into, "conure_client_requests_total",
+             "Requests for keys, leases and locks, by whether the node has served or failed them.");
+    for (unsigned kind = 0; kind < SHARE_KINDS; kind++)
+        for (enum request_outcome outcome = 0; outcome < OUTCOMES_COUNT; outcome++)
+            buffer_printf(into, "conure_client_requests_total{api=\"%s\",outcome=\"%s\"} %llu\n",
+                          apis[kind], names[outcome],
+                          (unsigned long long)totals->kinds[kind].outcomes[outcome]);
+}
+
 static void put_clients(struct buffer *into, const struct totals *totals)
 {
+    put_outcomes(into, totals);
     put_head(into, "conure_http_requests_total", "Requests that were answered.");
     put_routes(into, totals, put_answers);
     buffer_printf(into, "# HELP conure_http_request_duration_seconds "
@@ -489,7 +517,8 @@ static void put_former_names(struct buffer *into)
     buffer_free(&repeated);
 }
 
-char *exposition_render(const struct front *front, const struct node_status *node, bool has_names)
+char *exposition_render(const struct front *front, const struct node_status *node,
+                        uint32_t conditions, bool has_names)
 {
     struct buffer text = {0};
     static struct totals totals;
@@ -498,11 +527,12 @@ char *exposition_render(const struct front *front, const struct node_status *nod
     for (unsigned kind = 0; kind < SHARE_KINDS; kind++)
         share_total((enum share_kind)kind, &totals.kinds[kind]);
     put_node(&text, front, node);
+    put_conditions(&text, conditions);
     if (node->raftd_up)
         put_raft(&text, &node->raft);
     if (node->storaged_up) {
         put_single(&text, "conure_store_healthy", "0 if the data is damaged or the disk is full.",
-                   node->store.health == PROTO_STATUS_OK);
+                   !conditions_with(conditions, FAILS_STORE));
         put_figures(&text, &node->store, store_figures, COUNT(store_figures));
     }
     if (node->storaged_up && front->config->etcd_address.port)
@@ -525,7 +555,9 @@ char *exposition_render(const struct front *front, const struct node_status *nod
 
 static void answer(struct request *request, const struct node_status *node)
 {
-    char *text = exposition_render(request->front, node, access_may_read_all(request));
+    char *text =
+        exposition_render(request->front, node, front_conditions_to_report(request->front, node),
+                          access_may_read_all(request));
     request_answer(request, HTTP_OK, reply_typed(text, PROMETHEUS_TYPE));
 }
 

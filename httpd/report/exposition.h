@@ -8,4 +8,5 @@
 void exposition_serve(struct request *request);
 
 /* The text, which the caller frees. `has_names`: it may name clients. */
-char *exposition_render(const struct front *front, const struct node_status *node, bool has_names);
+char *exposition_render(const struct front *front, const struct node_status *node,
+                        uint32_t conditions, bool has_names);

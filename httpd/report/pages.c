@@ -215,13 +215,8 @@ static void answer_status_page(struct request *request, const struct node_status
     const struct busy_period *busy = NULL;
     if (access_may_read_all(request))
         busy = share_busy(loop_now_ms(front->loop));
-    /* A daemon that is connected, but has not replied, is not down. */
-    uint32_t conditions = front_conditions(front) |
-                          front_conditions_after(front, node,
-                                                 (node->raftd_up ? COLLECT_RAFT : 0u) |
-                                                     (node->storaged_up ? COLLECT_STORE : 0u));
-    char *text =
-        pages_render_status(node, front->config, busy, hash_access_is_allowed(request), conditions);
+    char *text = pages_render_status(node, front->config, busy, hash_access_is_allowed(request),
+                                     front_conditions_to_report(front, node));
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }
 
@@ -414,7 +409,8 @@ static struct reason explain(const struct front *front, const struct node_status
         return front->diversion.reason;
     if (!(first->bit & of_raftd) || !reason.text[0])
         reason_set(&reason, first->code, "%s",
-                   first->effects & FAILS_STORE ? node->store.health_text : first->text);
+                   first->bit == front_condition_of_store(&node->store) ? node->store.health_text
+                                                                        : first->text);
     return reason;
 }
 

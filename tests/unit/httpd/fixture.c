@@ -120,7 +120,10 @@ static uint16_t answer_propose(struct fixture *fixture, struct bus_request *requ
     result_begin(&fixture->reply, &(struct result_head){fixture->hint});
     for (fixture->last_count = 0; propose_next(&list, &proposed); fixture->last_count++) {
         keep_command(fixture, &proposed);
-        result_add(&fixture->reply, &record);
+        if (fixture->status == PROTO_STATUS_OVER_QUOTA)
+            result_add_refusal(&fixture->reply, fixture->status);
+        else
+            result_add(&fixture->reply, &record);
     }
     buffer_free(&result);
     return PROTO_RESULT;

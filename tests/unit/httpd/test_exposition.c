@@ -27,6 +27,7 @@ static void render(void)
     raft->commit_index = UINT64_MAX;
     raft->last_contact_ms = 1007;
     raft->process.restarts = 3;
+    histogram_add(&raft->metrics.syncs, 200);
     raft->servers_count = 3;
     strcpy(raft->servers[0].id, "node1");
     strcpy(raft->servers[1].id, "node2");
@@ -39,7 +40,7 @@ static void render(void)
     strcpy(config.backup_dir, "/backups");
     node.store.archive = (struct archive_status){.is_healthy = true, .index = 5, .time_ms = 1500};
     node.store.process = (struct process){.restarts = 4, .disk_free_bytes = 5};
-    text = exposition_render(&front, &node, true);
+    text = exposition_render(&front, &node, IS(disk_full), true);
 }
 
 static bool has(const char *line)
@@ -66,6 +67,8 @@ START_TEST(test_exposition_shows_the_figures)
         "conure_raft_peer_connections_total{peer=\"node2\"} 3",
         "conure_raft_peer_connected{peer=\"no?de?3?\"} 0",
         "conure_store_healthy 0",
+        "conure_node_condition{condition=\"disk_full\"} 1",
+        "conure_raft_log_sync_duration_seconds_bucket{le=\"0.00025\"} 1",
         "conure_store_file_bytes 4096",
         "conure_store_oldest_revision 77",
         "conure_backup_healthy 1",
@@ -95,7 +98,7 @@ START_TEST(test_exposition_without_daemons_leaves_their_figures_out)
     render();
     free(text);
     node.raftd_up = node.storaged_up = false;
-    text = exposition_render(&front, &node, true);
+    text = exposition_render(&front, &node, IS(disk_full), true);
     ck_assert(has("conure_daemon_up{daemon=\"raftd\"} 0"));
     ck_assert_ptr_null(strstr(text, "conure_raft_"));
     ck_assert_ptr_null(strstr(text, "conure_store_"));

@@ -11,7 +11,7 @@ fuzz_backend = shared_library('fuzz_backend', 'backend.c', 'bus.c', 'world.c', l
 
 small_front = static_library('small_front', 'call.c', 'client.c', 'main.c', 'model.c',
   top / 'httpd/backend/reads/parts.c', top / 'httpd/backend/reads/views.c', top / 'httpd/http/budget.c',
-  top / 'httpd/http/connection.c', top / 'httpd/http/request.c', top / 'httpd/http/request_client.c',
+  top / 'httpd/http/connection.c', top / 'httpd/http/request.c', top / 'httpd/http/request_client.c', top / 'httpd/http/request_outcome.c',
   dependencies: http2_dep, kwargs: small)
 
 foreach name, parts : {
