@@ -1,45 +1,84 @@
 # Alert rules for Prometheus. The job that reads /metrics of all nodes of a cluster is named `conuredb`, or begins with it if
 # there are several clusters. The annotation `runbook` names a page of the manual, which is installed in
 # /usr/share/doc/conuredb. `section` is its former heading in deploy/OPERATING.md.
+#
+# A critical alert means that requests fail or data is wrong. Clients are expected to continue at another node, so the
+# trouble of a minority is only a warning.
 groups:
   - name: conuredb
     rules:
 
-      # ---- clients are affected ----
+      # ---- clients or data are affected ----
 
-      - alert: ConureNoLeader
-        expr: conure_raft_has_leader == 0
+      # Service discovery may remove the targets of dead nodes, so the rule remembers a cluster for a day.
+      - alert: ConureClusterDown
+        expr: >
+          count by (job) (count_over_time(up{job=~"conuredb.*"}[1d])) unless on (job) up == 1
+          or max by (job, daemon) (conure_daemon_up) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} knows no leader: writes fail there'
+          summary: '{{ with $labels.daemon }}{{ . }} responds on no node{{ else }}Prometheus reaches no node{{ end }} of {{ $labels.job }}'
+          section: Most nodes are lost
+          runbook: deploy/docs/quorum-loss.md
+
+      - alert: ConureNoLeader
+        expr: conure_raft_has_leader == 0 unless on (job) conure_raft_has_leader == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'neither {{ $labels.instance }} nor another node knows a leader: writes fail'
           section: Most nodes are lost
           runbook: deploy/docs/quorum-loss.md
 
       - alert: ConureDiskFull
-        expr: conure_store_healthy == 0
+        expr: >
+          conure_store_healthy == 0 and on (job)
+          2 * sum by (job) (conure_store_healthy) <= max by (job) (conure_raft_members{suffrage="voter"})
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} stores nothing: its disk is full, or its data is damaged'
+          summary: 'the disk of {{ $labels.instance }} is full or its data is damaged, and no quorum can store writes'
           section: If the disk is full
           runbook: deploy/docs/troubleshooting.md#disk-full
 
+      # `for` is longer than the range, so one burst of errors, as in a failover, does not suffice.
+      # A call that is sent away usually succeeds at another node, unless nearly all are.
       - alert: ConureRequestsFail
         expr: >
-          sum by (job) (rate(conure_http_requests_total{code=~"5.."}[2m]))
-          / sum by (job) (rate(conure_http_requests_total[2m])) > 0.05
-        for: 1m
+          sum by (job, api) (rate(conure_client_requests_total{outcome="failed"}[2m]))
+          / sum by (job, api) (rate(conure_client_requests_total{outcome!="sent_away"}[2m])) > 0.05
+          or sum by (job, api) (rate(conure_client_requests_total{outcome="sent_away"}[2m]))
+          / sum by (job, api) (rate(conure_client_requests_total[2m])) > 0.9
+        for: 3m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of all requests fail'
+          summary: '{{ $value | humanizePercentage }} of the requests to the {{ $labels.api }} API of {{ $labels.job }} fail'
           section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
+      - alert: ConureQuotaReached
+        expr: conure_store_quota_used_bytes >= conure_store_quota_bytes
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has reached its quota, so new keys are refused'
+          section: If the quota is reached
+          runbook: deploy/docs/quota.md#when-the-quota-is-reached
+
+      - alert: ConureDataDiffers
+        expr: conure_raft_state_hash_mismatch_index > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'the data of {{ $labels.instance }} differs from that of other members: do not restore or recover from it'
+          section: Replace a machine or a disk
+          runbook: deploy/docs/damage.md#members-with-different-data
+
+      # ---- requests are slow, or the next failure may affect clients ----
+
       - alert: ConureRequestsSlow
         expr: >
-          histogram_quantile(0.99, sum by (job, le) (rate(
-          conure_http_request_duration_seconds_bucket{path=~"/kv.*|/txn"}[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (job, le) (rate(conure_http_request_duration_seconds_bucket{
+          path=~"/kv.*|/txn|/etcdserverpb.KV/(Range|Put|DeleteRange|Txn)"}[2m]))) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -47,7 +86,28 @@ groups:
           section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
-      # ---- the next failure may affect clients ----
+      - alert: ConureDiskSlow
+        expr: histogram_quantile(0.99, rate(conure_raft_log_sync_duration_seconds_bucket[2m])) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'p99 of fsync on {{ $labels.instance }} is {{ $value | humanizeDuration }}'
+          section: If requests fail or are slow
+          runbook: deploy/docs/troubleshooting.md#slow-disk
+
+      # One alert for the node, because its conditions may alternate. The quota and the daemons have their own alerts.
+      - alert: ConureNodeDegraded
+        expr: >
+          max by (job, instance) (conure_node_condition{condition!="quota_reached"}) == 1
+          unless on (job, instance) conure_daemon_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} is degraded:{{ range printf "conure_node_condition{job=%q,instance=%q} == 1"
+            $labels.job $labels.instance | query | sortByLabel "condition" }} {{ .Labels.condition }}{{ end }}
+          section: Monitoring
+          runbook: deploy/docs/monitoring.md#degraded-nodes
 
       - alert: ConureNodeDown
         expr: up{job=~"conuredb.*"} == 0
@@ -57,6 +117,17 @@ groups:
           summary: '{{ $labels.instance }} does not respond'
           section: If a member cannot be reached
           runbook: deploy/docs/troubleshooting.md#unreachable-member
+
+      - alert: ConureTargetsMissing
+        expr: >
+          max by (job) (sum by (job, instance) (conure_raft_members)) > count by (job) (up)
+          or absent_over_time(up{job=~"conuredb.*"}[1d])
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Prometheus lacks a target for {{ with $labels.job }}a member of {{ . }}{{ else }}any job named conuredb{{ end }}'
+          section: Monitoring
+          runbook: deploy/docs/monitoring.md#prometheus-and-grafana
 
       # If a node is down, ConureNodeDown says so.
       - alert: ConureMemberUnreachable
@@ -107,17 +178,10 @@ groups:
 
       - alert: ConureQuotaAlmostReached
         expr: conure_store_quota_used_bytes / conure_store_quota_bytes >= 0.8 < 1
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
-          section: If the quota is reached
-          runbook: deploy/docs/quota.md#when-the-quota-is-reached
-
-      - alert: ConureQuotaReached
-        expr: conure_store_quota_used_bytes >= conure_store_quota_bytes
-        labels: {severity: critical}
-        annotations:
-          summary: '{{ $labels.instance }} has reached its quota, so new keys are refused'
           section: If the quota is reached
           runbook: deploy/docs/quota.md#when-the-quota-is-reached
 
@@ -130,21 +194,14 @@ groups:
           section: If the quota is reached
           runbook: deploy/docs/quota.md#set-a-quota
 
+      # A full disk has its own alerts, and another remedy.
       - alert: ConureHistoryDropped
-        expr: increase(conure_store_history_dropped_bytes_total[10m]) > 0
+        expr: increase(conure_store_history_dropped_bytes_total[10m]) > 0 unless conure_store_healthy == 0
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} drops revisions that etcd clients have not compacted'
           section: If history is dropped
           runbook: deploy/docs/troubleshooting.md#history-dropped
-
-      - alert: ConureDataDiffers
-        expr: conure_raft_state_hash_mismatch_index > 0
-        labels: {severity: critical}
-        annotations:
-          summary: 'the data of {{ $labels.instance }} differs from that of other members: do not restore or recover from it'
-          section: Replace a machine or a disk
-          runbook: deploy/docs/damage.md#members-with-different-data
 
       - alert: ConureRepaired
         expr: conure_repairs > 0

@@ -4,8 +4,8 @@
 usage: check.py SOURCE_ROOT BUILD
 
 Every metric that they use must be in /metrics of a real node, and every section that an alert names in OPERATING.md. If
-promtool is on the PATH, it also checks that page, the rules are evaluated on recorded.txt, and each
-panel of the dashboard must show something there.
+promtool is on the PATH, it also checks that page, parses the queries of the dashboard, and evaluates the rules on invented
+series. situations.py does that with real faults.
 """
 
 import json
@@ -16,50 +16,80 @@ import subprocess
 import sys
 import tempfile
 
+from prometheus import dashboard_queries
 from support.lib.node import Node
 from support.lib.pki import self_signed
 
-INTERVAL_S = 5  # as in record.py
+INTERVAL_S = 15
+NOW = 120  # the sample at which the rules are evaluated, after half an hour
 
-# How many alerts fire so many seconds after an event in recorded.txt. An ordinary change of the leader is no reason for one.
-RECORDED = [
-    ("all_well", 0, {}),
-    ("follower_stopped", 50, {}),
-    ("follower_stopped", 80, {"ConureNodeDown": 1}),
-    ("follower_started", 25, {}),
-    ("leader_killed", 15, {}),
-    ("leader_replaced", 0, {}),
-    ("storaged_killed_four_times", 5, {"ConureDaemonRestarts": 1}),
-    ("disk_almost_full", 75, {"ConureDaemonRestarts": 1, "ConureDiskAlmostFull": 3}),
-    ("disk_full", 85, {"ConureDaemonRestarts": 1, "ConureDiskAlmostFull": 3, "ConureDiskFull": 3, "ConureRequestsFail": 1}),
-    ("end", 0, {"ConureDaemonRestarts": 1, "ConureRequestsFail": 1}),  # both look at the last minutes
+
+def since(seconds, before, after):
+    """A gauge that has changed so long ago."""
+    return f"{before}x{NOW - seconds // INTERVAL_S - 1} {after}x{NOW}"
+
+
+def burst(seconds):
+    """A counter that has jumped so long ago."""
+    return since(seconds, 0, 9000)
+
+
+GONE = "1x9 stale"
+GROWS = f"0+9x{NOW}"
+VOTERS = {'raft_members{1,suffrage="voter"}': 3, "up{1}": 1, "up{2}": 1, "up{3}": 1}
+SERVED, FAILED, SENT_AWAY = ('client_requests_total{1,api="etcd",outcome="%s"}' % outcome
+                             for outcome in ("served", "failed", "sent_away"))
+
+
+def slow(name, labels=""):
+    return {f'{name}_duration_seconds_bucket{{1,{labels}le="{bound}"}}': values
+            for bound, values in (("0.1", 0), ("2.5", GROWS), ("+Inf", GROWS))}
+
+
+# The alerts that fire, and the series, without the prefix conure_. The digit stands for the labels of a node.
+CASES = [
+    ("", {"up{1}": 1}),
+    ("", {"up{1}": 1, "up{2}": since(45, 1, 0)}),
+    ("NodeDown", {"up{1}": 1, "up{2}": since(75, 1, 0)}),
+    ("", {"up{1}": since(15, 1, 0)}),
+    ("ClusterDown", {"up{1}": since(45, 1, 0), 'up{job="conuredb-other"}': 1}),
+    ("ClusterDown", {"up{1}": GONE, 'up{job="conuredb-other"}': 1}),
+    ("ClusterDown DaemonDown", {'daemon_up{1,daemon="etcdd"}': 0}),
+    ("DaemonDown", {'daemon_up{1,daemon="raftd"}': 0, 'daemon_up{2,daemon="raftd"}': 1,
+                    'node_condition{1,condition="raftd_down"}': 1}),
+    ("TargetsMissing", {'up{job="misnamed"}': 1}),
+    ("TargetsMissing", VOTERS | {"up{3}": GONE}),
+    ("NoLeader", {"raft_has_leader{1}": 0}),
+    ("", {"raft_has_leader{1}": since(15, 1, 0)}),
+    ("NodeDegraded", {"raft_has_leader{1}": 0, "raft_has_leader{2}": 1, 'node_condition{1,condition="no_leader"}': 1}),
+    ("NodeDegraded", {'node_condition{1,condition="lagging"}': "0 1 " * NOW,
+                      'node_condition{1,condition="diverting"}': "1 0 " * NOW}),
+    ("", VOTERS | {"store_healthy{1}": 0, "store_healthy{2}": 1, "store_healthy{3}": 1}),
+    ("DiskFull NodeDown", VOTERS | {"store_healthy{1}": 0, "store_healthy{2}": 1, "up{3}": 0}),
+    ("DiskAlmostFull", {"disk_free_bytes{1}": 10 ** 9}),
+    ("RequestsFail", {FAILED: GROWS, SERVED: GROWS, SERVED.replace("etcd", "http"): f"0+9000x{NOW}"}),
+    ("", {SENT_AWAY: GROWS, SERVED: GROWS, FAILED: 0}),
+    ("RequestsFail", {SENT_AWAY: GROWS, SERVED: 0, FAILED: 0}),
+    *[("", {FAILED: burst(seconds), SERVED: GROWS}) for seconds in (60, 105, 195)],
+    ("RequestsSlow", slow("http_request", 'path="/kv/{key}",')),
+    ("RequestsSlow", slow("http_request", 'path="/etcdserverpb.KV/Txn",')),
+    ("", slow("http_request", 'path="/v3lockpb.Lock/Lock",')),
+    ("DiskSlow", slow("raft_log_sync")),
+    ("MemberUnreachable", {'raft_peer_connected{1,peer="node2"}': 0}),
+    ("NodeBehind", {"raft_commit_index{1}": 20000, "raft_applied_index{1}": 5}),
+    ("DaemonRestarts", {"daemon_restarts_total{1}": since(300, 0, 4), "daemon_restarts_total{2}": since(300, 0, 1)}),
+    ("HistoryDropped", {"store_history_dropped_bytes_total{1}": burst(300),
+                        "store_history_dropped_bytes_total{2}": burst(1500)}),
+    ("QuotaAlmostReached", {"store_quota_used_bytes{1}": 80, "store_quota_bytes{1}": 100}),
+    ("QuotaReached", {"store_quota_used_bytes{1}": 100, "store_quota_bytes{1}": 100,
+                      'node_condition{1,condition="quota_reached"}': 1}),
+    ("QuotaDiffers", {"store_quota_bytes{1}": 100, "store_quota_bytes{2}": 0}),
+    ("DataDiffers", {"raft_state_hash_mismatch_index{1}": 7}),
+    ("Repaired", {"repairs{1}": 1}),
+    ("BackupIncomplete", {"backup_timestamp_seconds{1}": 1}),
+    ("CertificateExpires", {"certificate_expires_timestamp_seconds{1}": 86400}),
+    ("ClientCertificateExpires", {"client_certificate_expires_timestamp_seconds{1}": 86400}),
 ]
-
-# The other alerts, each with values that must make it fire after half an hour.
-NODE = 'instance="node1",job="conuredb"'
-INVENTED = {
-    "ConureNoLeader": [("conure_raft_has_leader{%s}" % NODE, "0+0x400")],
-    "ConureDaemonDown": [('conure_daemon_up{%s,daemon="raftd"}' % NODE, "0+0x400")],
-    "ConureMemberUnreachable": [('conure_raft_peer_connected{%s,peer="node2"}' % NODE, "0+0x400"),
-                                ("up{%s}" % NODE, "1+0x400")],
-    "ConureNodeBehind": [("conure_raft_commit_index{%s}" % NODE, "20000+0x400"),
-                         ("conure_raft_applied_index{%s}" % NODE, "5+0x400")],
-    "ConureRequestsSlow": [('conure_http_request_duration_seconds_bucket{%s,path="/kv/{key}",le="%s"}' % (NODE, bound), values)
-                           for bound, values in (("0.1", "0+0x400"), ("2.5", "0+9x400"), ("+Inf", "0+9x400"))],
-    "ConureHistoryDropped": [("conure_store_history_dropped_bytes_total{%s}" % NODE, "0+0x300 4096+0x100"),
-                             ('conure_store_history_dropped_bytes_total{instance="long-ago"}', "0 4096+0x400")],
-    "ConureQuotaAlmostReached": [("conure_store_quota_used_bytes{%s}" % NODE, "80+0x400"),
-                                 ("conure_store_quota_bytes{%s}" % NODE, "100+0x400")],
-    "ConureQuotaReached": [("conure_store_quota_used_bytes{%s}" % NODE, "100+0x400"),
-                           ("conure_store_quota_bytes{%s}" % NODE, "100+0x400")],
-    "ConureQuotaDiffers": [("conure_store_quota_bytes{%s}" % NODE, "100+0x400"),
-                           ('conure_store_quota_bytes{instance="node2",job="conuredb"}', "0+0x400")],
-    "ConureDataDiffers": [("conure_raft_state_hash_mismatch_index{%s}" % NODE, "7+0x400")],
-    "ConureRepaired": [("conure_repairs{%s}" % NODE, "1+0x400")],
-    "ConureBackupIncomplete": [("conure_backup_timestamp_seconds{%s}" % NODE, "1+0x400")],
-    "ConureCertificateExpires": [("conure_certificate_expires_timestamp_seconds{%s}" % NODE, "86400+0x400")],
-    "ConureClientCertificateExpires": [("conure_client_certificate_expires_timestamp_seconds{%s}" % NODE, "86400+0x400")],
-}
 
 
 def metrics_of_a_node(build):
@@ -88,32 +118,29 @@ def check_names(rules, dashboard, operating, metrics):
         runbook = re.search(r"^ +runbook: deploy/(.*)", body, re.M)
         if not runbook or f"]({runbook[1]})" not in operating:
             findings.append(f"{alert} names no runbook to which OPERATING.md links")
-        if alert not in INVENTED and not any(alert in firing for _, _, firing in RECORDED):
+        if not any(alert.removeprefix("Conure") in firing.split() for firing, _ in CASES):
             findings.append(f"{alert} is not tested")
     return findings
 
 
-def firing(eval_s, alerts):
-    return {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": f"{eval_s}s",
-            "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": count} for name, count in alerts.items()]}
+def invented_test(alerts, series):
+    def full_name(name):
+        name = re.sub(r"{(\d)", r'{job="conuredb",instance="node\1"', name)
+        return name if name.startswith("up{") else f"conure_{name}"
+
+    if not any(name.startswith("up{") for name in series):
+        series = series | {"up{1}": 1}
+    return {"name": f"{alerts}: {series}", "interval": f"{INTERVAL_S}s",
+            "input_series": [{"series": full_name(name), "values": f"{values}x{NOW}" if isinstance(values, int) else values}
+                             for name, values in series.items()],
+            "promql_expr_test": [{
+                "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": f"{NOW * INTERVAL_S}s",
+                "exp_samples": [{"labels": f'{{alertname="Conure{name}"}}', "value": 1} for name in alerts.split()]}]}
 
 
-def recorded_test(lines, dashboard):
-    events, series = {}, []
-    for line in lines:
-        if line.startswith("event "):
-            _, name, seconds = line.split()
-            events[name] = int(seconds)
-        else:
-            name, values = re.fullmatch(r"(\S+\{.*?\}) (\S.*)", line).groups()
-            series.append({"series": name, "values": values})
-    checks = [firing(events[event] + after, alerts) for event, after, alerts in RECORDED]
-    for panel in json.loads(dashboard)["panels"]:
-        for target in panel["targets"]:
-            expr = target["expr"].replace("$job", "conuredb").replace("$__rate_interval", "1m")
-            checks.append({"expr": f"count({expr}) > bool 0", "eval_time": f"{events['all_well']}s",
-                           "exp_samples": [{"labels": "{}", "value": 1}]})
-    return {"interval": f"{INTERVAL_S}s", "input_series": series, "promql_expr_test": checks}
+def dashboard_test():
+    return {"interval": f"{INTERVAL_S}s", "promql_expr_test": [{"expr": f"({query}) > 0", "exp_samples": []}
+                                                               for query in dashboard_queries("1m")]}
 
 
 def run_promtool(monitoring, tests):
@@ -127,9 +154,8 @@ def run_promtool(monitoring, tests):
 def main():
     root, build = sys.argv[1:3]
     monitoring = f"{root}/deploy/monitoring"
-    rules, dashboard, operating, recorded = (open(f"{root}/{path}").read() for path in (
-        "deploy/monitoring/alerts.yml", "deploy/monitoring/dashboard.json", "deploy/OPERATING.md",
-        "tests/system/monitoring/recorded.txt"))
+    rules, dashboard, operating = (open(f"{root}/deploy/{path}").read() for path in (
+        "monitoring/alerts.yml", "monitoring/dashboard.json", "OPERATING.md"))
     page = metrics_of_a_node(build)
     findings = check_names(rules, dashboard, operating, set(re.findall(r"^# HELP (\w+)", page, re.M)))
     print("\n".join(findings) or "All metrics and sections exist.")
@@ -139,10 +165,7 @@ def main():
         print("skipped: promtool is not installed: the rules are not evaluated")
         return
     subprocess.run(["promtool", "check", "metrics"], input=page, text=True, check=True)
-    tests = [recorded_test(recorded.splitlines(), dashboard)]
-    tests += [{"interval": f"{INTERVAL_S}s", "input_series": [{"series": name, "values": values} for name, values in series],
-               "promql_expr_test": [firing(1800, {alert: 1})]} for alert, series in INVENTED.items()]
-    sys.exit(run_promtool(monitoring, tests))
+    sys.exit(run_promtool(monitoring, [dashboard_test(), *(invented_test(*case) for case in CASES)]))
 
 
 if __name__ == "__main__":
