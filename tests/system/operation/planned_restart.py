@@ -287,6 +287,17 @@ class Gated(Gate):
             self.assertEqual([each.result() for each in requests], [200, 200])
             self.assertEqual(command.wait(), 0)
 
+    def test_write_that_follows_sigterm_goes_to_the_next_raftd(self):
+        with frozen(self.node.pid("raftd")):
+            command = launch(self.node, "restart", "raftd")
+            wait_for("SIGTERM", lambda: "event=child_stopping child=raftd" in self.node.output())
+            write = self.send("PUT /kv/once", "w" * 100_000)
+            for _ in range(3):  # httpd passes the write on meanwhile
+                self.assertEqual(self.send("GET /kv/key?stale=true").result(), 200)
+        self.assertEqual((write.result(), command.wait()), (200, 0))
+        stored = Grpc(self.node.etcd).call("Range", key=b"once").kvs[0]
+        self.assertEqual((stored.version, stored.value), (1, b"w" * 100_000))
+
     def test_restart_that_fails_ends_the_wait(self):
         command = self.begin_restart("raftd")
         self.assertTrue(self.is_marked())

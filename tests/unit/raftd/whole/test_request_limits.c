@@ -193,6 +193,21 @@ START_TEST(test_time_of_a_drain)
 }
 END_TEST
 
+START_TEST(test_drain_ends_when_the_front_end_knows_of_it)
+{
+    world_start(1);
+    const struct call *poll = call_availability(status_of(call_availability(0)));
+    ck_assert_uint_eq(status_of(poll), PENDING);
+    raftd_begin_drain(&raftd);
+    uint16_t version = status_of(poll);
+    ck_assert_uint_ne(version, PENDING);
+    ck_assert(!has_stopped);
+    ck_assert_uint_eq(status_of(call_availability(version)), PENDING);
+    ck_assert(has_stopped);
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_leader_stops_when_its_successor_leads)
 {
     world_start(3);
@@ -247,6 +262,7 @@ END_TEST
 
 UNIT_MAIN("request_limits", test_large_entry_is_copied_once_in_a_turn,
           test_storaged_has_more_time_for_a_large_entry, test_time_of_a_drain,
+          test_drain_ends_when_the_front_end_knows_of_it,
           test_leader_stops_when_its_successor_leads, test_uncommitted_bytes,
           test_uncommitted_bytes_on_a_tight_disk, test_results_that_exceed_a_frame_are_unknown,
           test_window_and_batches_of_entries, test_waiting_reads, test_waiting_leases,

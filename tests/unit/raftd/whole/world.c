@@ -234,6 +234,13 @@ struct call *call_read(void)
     return send_call(PROTO_READ_INDEX, &(struct buffer){0});
 }
 
+struct call *call_availability(uint64_t known_version)
+{
+    struct buffer body = {0};
+    availability_encode(&body, &(struct availability_call){known_version});
+    return send_call(PROTO_AVAILABILITY, &body);
+}
+
 struct call *call_lease(void)
 {
     struct buffer body = {0};

@@ -51,6 +51,8 @@ struct call *call_propose_work(uint32_t steps);
 /* Frees the command. */
 struct call *call_command(struct buffer *command);
 struct call *call_read(void);
+/* The status of its reply is the version. */
+struct call *call_availability(uint64_t known_version);
 struct call *call_lease(void);
 struct call *call_renew(void);
 /* The id is "n" and the number. */
