@@ -44,8 +44,8 @@ static void on_done(void *context, int code)
         store_log_damage(steps->store);
     }
     uint64_t used = pager_pages(steps->pager) - pager_freemap(steps->pager)->unused_count;
-    steps->percent =
-        code == SCRUB_HAS_MORE ? (uint8_t)MIN(100 * steps->position.pages / used, 99) : 0;
+    uint64_t percent = code == SCRUB_HAS_MORE ? 100 * steps->position.pages / used : 0;
+    steps->percent = (uint8_t)MIN(percent, 99);
     reply(steps, code);
 }
 
