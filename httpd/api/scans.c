@@ -325,6 +325,7 @@ static void answer_failure(struct request *request, const struct scan *scan)
         scan->events->refuse(request,
                              status == PROTO_STATUS_NOT_FOUND ? PROTO_STATUS_TIMEOUT : status);
     } else if (status == PROTO_STATUS_TIMEOUT && read_of(request)->at) {
+        request->is_premature = true;
         request_move(request, &scans->future);
         watch_future(scans);
     } else if (status == PROTO_STATUS_UNAVAILABLE) {

@@ -16,7 +16,7 @@ enum request_outcome {
     OUTCOME_SENT_AWAY, /* gRPC retries it, usually at another endpoint */
     OUTCOMES_COUNT,
     /* Requests that are not for keys, leases or locks; redirects; and watches, streams and waits for a
-     * lock, which a client or a restart ends. */
+     * lock or a future revision, whose end is no fault of the node. */
     OUTCOME_NONE = OUTCOMES_COUNT,
 };
 

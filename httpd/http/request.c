@@ -204,6 +204,7 @@ static void reset(struct request *request)
 {
     enter(request, REQUEST_CHECKING);
     request->closes = request->waits_long = request->has_whole_body = request->is_sent_away = false;
+    request->is_premature = false;
     request->started_us = clock_monotonic_us();
     trace_begin(&request->trace, loop_now_ms(request->server->loop));
     request->token = 0;

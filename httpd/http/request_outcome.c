@@ -6,18 +6,17 @@
 #include "httpd/http/status.h"
 
 enum grpc_code {
-    GRPC_UNKNOWN = 2,
     GRPC_DEADLINE_EXCEEDED = 4,
-    GRPC_INTERNAL = 13,
     GRPC_UNAVAILABLE = 14,
     GRPC_DATA_LOSS = 15,
 };
 
-/* ResourceExhausted may also mean that the request is too large, so there the limit decides. */
+/* As in etcd, Unknown is a normal result of an election, and Internal that of a malformed request.
+ * ResourceExhausted may also mean that the request is too large, so there the limit decides. */
 static bool is_grpc_failure(const struct request *request)
 {
-    const unsigned codes = 1u << GRPC_UNKNOWN | 1u << GRPC_DEADLINE_EXCEEDED | 1u << GRPC_INTERNAL |
-                           1u << GRPC_UNAVAILABLE | 1u << GRPC_DATA_LOSS;
+    const unsigned codes =
+        1u << GRPC_DEADLINE_EXCEEDED | 1u << GRPC_UNAVAILABLE | 1u << GRPC_DATA_LOSS;
     const unsigned limits = 1u << OVERRUN_BACKLOG | 1u << OVERRUN_DISK_SPACE | 1u << OVERRUN_QUOTA |
                             1u << OVERRUN_LEASES;
     return (codes >> request->grpc_code | limits >> request->limit) & 1u;
@@ -26,7 +25,7 @@ _Static_assert(OVERRUNS_COUNT <= 32, "`limits` has a bit for each");
 
 enum request_outcome request_outcome(const struct request *request)
 {
-    if (!request->route || request->route->access != ACCESS_KEYS ||
+    if (!request->route || request->route->access != ACCESS_KEYS || request->is_premature ||
         (request->waits_long && !request->trace.is_working))
         return OUTCOME_NONE;
     if (request->is_sent_away)

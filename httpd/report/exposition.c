@@ -321,6 +321,8 @@ static void put_raft(struct buffer *into, const struct raft_status *raft)
                       raft->state == states[i].state);
     put_single(into, "conure_raft_has_leader", "1 if the node knows the leader.",
                raft->leader.raft_address[0] != '\0');
+    put_single(into, "conure_raft_is_voter", "0 on a learner, and on a node that is no member.",
+               raft_status_is_voter(raft));
     put_members(into, raft);
     put_figures(into, raft, raft_figures, COUNT(raft_figures));
     static const char syncs[] = "conure_raft_log_sync_duration_seconds";

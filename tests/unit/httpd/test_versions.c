@@ -1,6 +1,7 @@
 /* GET /kv with at=REVISION and versions=true, with a storaged that the tests play. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/http/share.h"
 #include "tests/unit/unit.h"
 
 #include "httpd/http/server.h"
@@ -180,6 +181,7 @@ START_TEST(test_versions_wait_until_their_revision_is_applied)
     server_expire_requests(&fixture.front.server);
     for (unsigned i = 10; i < READS; i++)
         expect_on(fds[i], "503 ", "this node has not reached revision 1041 yet");
+    ck_assert_uint_eq(share_own()->figures.outcomes[OUTCOME_FAILED], 0);
     fixture_close(&fixture);
 }
 END_TEST

@@ -17,7 +17,7 @@ static void begin(const char *path, const char *frame)
     memset(share_own()->figures.outcomes, 0, sizeof(share_own()->figures.outcomes));
     http2_client_open(&client, &fixture, 0);
     http2_call_open(&call, &client, path, "content-type: application/grpc\n");
-    http2_call_send(&call, frame, 5u + (uint8_t)frame[4], strcmp(path, PUT) == 0);
+    http2_call_send(&call, frame, 5u + (uint8_t)frame[4], !strstr(path, "Watch"));
 }
 
 static enum request_outcome end(void)
@@ -49,6 +49,10 @@ START_TEST(test_the_grpc_code_decides)
         ck_assert_msg(end() == rows[i].outcome, "row %zu", i);
     }
     begin(PUT, "\0\0\0\0\0"); /* without a key */
+    ck_assert_int_eq(end(), OUTCOME_SERVED);
+    begin(PUT, "\0\0\0\0\1\xff"); /* malformed: Internal */
+    ck_assert_int_eq(end(), OUTCOME_SERVED);
+    begin("/v3electionpb.Election/Proclaim", "\0\0\0\0\0"); /* Unknown */
     ck_assert_int_eq(end(), OUTCOME_SERVED);
     fixture_close(&fixture);
 }
