@@ -31,14 +31,15 @@ groups:
           section: Most nodes are lost
           runbook: deploy/docs/quorum-loss.md
 
+      # Followers with a full disk still append to their logs, so one voter with space keeps the cluster writable.
       - alert: ConureDiskFull
         expr: >
-          conure_store_healthy == 0 and on (job)
-          2 * sum by (job) (conure_store_healthy) <= max by (job) (conure_raft_members{suffrage="voter"})
+          conure_store_healthy == 0
+          unless on (job) (conure_store_healthy == 1 unless conure_raft_is_voter == 0)
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: 'the disk of {{ $labels.instance }} is full or its data is damaged, and no quorum can store writes'
+          summary: 'the disk of {{ $labels.instance }} is full or its data is damaged, and no other voter can store writes'
           section: If the disk is full
           runbook: deploy/docs/troubleshooting.md#disk-full
 
@@ -114,7 +115,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} does not respond'
+          summary: >-
+            {{ $labels.instance }} does not respond{{ with printf "conure_raft_snapshot_received_bytes{job=%q} > 0" $labels.job | query }}.
+            If it is {{ . | first | label "receiver" }}, keep it running: a new node refuses scrapes until it has its snapshot{{ end }}
           section: If a member cannot be reached
           runbook: deploy/docs/troubleshooting.md#unreachable-member
 

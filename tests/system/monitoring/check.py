@@ -64,8 +64,8 @@ CASES = [
     ("NodeDegraded", {"raft_has_leader{1}": 0, "raft_has_leader{2}": 1, 'node_condition{1,condition="no_leader"}': 1}),
     ("NodeDegraded", {'node_condition{1,condition="lagging"}': "0 1 " * NOW,
                       'node_condition{1,condition="diverting"}': "1 0 " * NOW}),
-    ("", VOTERS | {"store_healthy{1}": 0, "store_healthy{2}": 1, "store_healthy{3}": 1}),
-    ("DiskFull NodeDown", VOTERS | {"store_healthy{1}": 0, "store_healthy{2}": 1, "up{3}": 0}),
+    ("", {"store_healthy{1}": 0, "store_healthy{2}": 0, "store_healthy{3}": 1, "raft_is_voter{3}": 1}),
+    ("DiskFull", {"store_healthy{1}": 0, "store_healthy{2}": 1, "raft_is_voter{2}": 0}),
     ("DiskAlmostFull", {"disk_free_bytes{1}": 10 ** 9}),
     ("RequestsFail", {FAILED: GROWS, SERVED: GROWS, SERVED.replace("etcd", "http"): f"0+9000x{NOW}"}),
     ("", {SENT_AWAY: GROWS, SERVED: GROWS, FAILED: 0}),
@@ -138,6 +138,17 @@ def invented_test(alerts, series):
                 "exp_samples": [{"labels": f'{{alertname="Conure{name}"}}', "value": 1} for name in alerts.split()]}]}
 
 
+def joining_test():
+    """A node without the cluster's tokens cannot accept that of Prometheus."""
+    summary = ("node2 does not respond. If it is n2, keep it running: "
+               "a new node refuses scrapes until it has its snapshot")
+    return invented_test("NodeDown", {"up{1}": 1, "up{2}": 0, 'raft_snapshot_received_bytes{1,receiver="n2"}': 9}) | {
+        "alert_rule_test": [{"alertname": "ConureNodeDown", "eval_time": "5m", "exp_alerts": [{
+            "exp_labels": {"job": "conuredb", "instance": "node2", "severity": "warning"},
+            "exp_annotations": {"summary": summary, "section": "If a member cannot be reached",
+                                "runbook": "deploy/docs/troubleshooting.md#unreachable-member"}}]}]}
+
+
 def dashboard_test():
     return {"interval": f"{INTERVAL_S}s", "promql_expr_test": [{"expr": f"({query}) > 0", "exp_samples": []}
                                                                for query in dashboard_queries("1m")]}
@@ -165,7 +176,8 @@ def main():
         print("skipped: promtool is not installed: the rules are not evaluated")
         return
     subprocess.run(["promtool", "check", "metrics"], input=page, text=True, check=True)
-    sys.exit(run_promtool(monitoring, [dashboard_test(), *(invented_test(*case) for case in CASES)]))
+    tests = [dashboard_test(), joining_test(), *(invented_test(*case) for case in CASES)]
+    sys.exit(run_promtool(monitoring, tests))
 
 
 if __name__ == "__main__":

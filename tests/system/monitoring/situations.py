@@ -89,6 +89,10 @@ class Scene:
     def one_disk_full(self):
         take_space(self.follower.data)
 
+    def two_disks_full(self):
+        take_space(self.follower.data)
+        take_space(self.leader.data)
+
     def all_disks_full(self):
         for node in self.nodes:
             take_space(node.data)
@@ -118,6 +122,7 @@ SITUATIONS = {
     "one_disk_slow": "DiskSlow@follower NodeDegraded@follower",  # its client has left at the restart
     "all_disks_slow": f"RequestsSlow {on_all('DiskSlow')}",
     "one_disk_full": "DiskAlmostFull@follower NodeDegraded@follower",
+    "two_disks_full": "DiskAlmostFull@follower NodeDegraded@follower DiskAlmostFull@leader NodeDegraded@leader",
     "all_disks_full": f"RequestsFail {on_all('DiskFull', 'DiskAlmostFull', 'NodeDegraded')}",
     "quota": f"RequestsFail {on_all('QuotaReached')}",
     "broken_backup": "BackupIncomplete@follower",
