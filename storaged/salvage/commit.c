@@ -18,7 +18,8 @@ struct walk {
     enum tree_kind tree;
     cursor_visit_fn *fn;
     void *context;
-    uint8_t *reached; /* a bit for each page; may be NULL */
+    const char *label; /* of the progress line */
+    uint8_t *reached;  /* a bit for each page; may be NULL */
 };
 
 static struct orphan *orphan_at(const struct commit *commit, size_t i)
@@ -209,15 +210,16 @@ static int count_record(void *context, const struct tree_record *record)
     struct walk *walk = context;
     walk->commit->may_have_memtable |= walk->tree == TREE_SYSTEM && memtable_is_log(record->key);
     walk->commit->records += walk->tree != TREE_HISTORY;
-    progress_count("keys checked", MIN(walk->commit->records, walk->commit->meta.keys),
+    progress_count(walk->label, MIN(walk->commit->records, walk->commit->meta.keys),
                    walk->commit->meta.keys);
     return 0;
 }
 
-int commit_survey(struct commit *commit)
+int commit_survey(struct commit *commit, const char *label)
 {
     uint8_t *reached = memory_new_zeroed(1, commit->meta.pages / 8 + 8);
-    struct walk walk = {.commit = commit, .fn = count_record, .context = &walk, .reached = reached};
+    struct walk walk = {
+        .commit = commit, .fn = count_record, .context = &walk, .reached = reached, .label = label};
     int code = 0;
     for (; !code && walk.tree < TREES_COUNT; walk.tree++)
         code = walk_tree(&walk);

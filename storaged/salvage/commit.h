@@ -25,7 +25,8 @@ struct commit {
     struct buffer orphans;
 };
 
-int commit_survey(struct commit *commit);
+/* `label` follows the numbers in the progress line. */
+int commit_survey(struct commit *commit, const char *label);
 /* Whether it has all keys and system records. */
 bool commit_is_intact(const struct commit *commit);
 /* Drops the orphans that could also belong to another tree. Returns false if there are none. */

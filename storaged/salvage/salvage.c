@@ -24,6 +24,7 @@ struct salvage {
     struct entries_reach reach; /* from the newest commit */
     bool keeps_history;
     struct bulk *bulk;
+    unsigned copies;  /* that were begun */
     uint64_t blocks;  /* of the memtable, in the copy */
     bool is_verified; /* the copy has the state hash of the commit */
     struct losses losses;
@@ -70,7 +71,8 @@ static int choose_commit(struct salvage *salvage)
             return code;
         if (reach.index < newest->meta.applied_index)
             break;
-        code = commit_survey(commit);
+        code = commit_survey(commit, commit == newest ? "keys checked"
+                                                      : "keys checked in the previous commit");
         if (code)
             return error_set_errno(salvage->error, code, "cannot read it");
         if (commit_is_intact(commit) || commit->records / 2 > salvage->chosen->records)
@@ -96,7 +98,8 @@ static int add_record(void *context, const struct tree_record *record)
         salvage->blocks++;
         bulk_allow_memtable(salvage->bulk);
     }
-    progress_count("keys copied", bulk_keys(salvage->bulk), salvage->chosen->meta.keys);
+    progress_count(salvage->copies > 1 ? "keys copied again" : "keys copied",
+                   bulk_keys(salvage->bulk), salvage->chosen->meta.keys);
     int code = bulk_add(salvage->bulk, copy);
     return code == BULK_OUT_OF_ORDER ? 0 : code;
 }
@@ -110,6 +113,7 @@ static int write_file(struct salvage *salvage, const struct view *view)
     if (code)
         return code;
     salvage->blocks = 0;
+    salvage->copies++;
     for (enum tree_kind tree = TREE_KEYS; !code && tree < TREES_COUNT; tree++) {
         code = tree == TREE_KEYS ? 0 : bulk_next_tree(salvage->bulk);
         if (!code && (tree != TREE_HISTORY || salvage->keeps_history))

@@ -20,6 +20,7 @@ import unittest
 
 from support.lib.node import Node, output_of
 from support.lib.testing import run_tests
+from system.damage import files
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 LAUNCH, STORAGED = BUILD / "conure-launch", BUILD / "conure-storaged"
@@ -121,6 +122,22 @@ class Progress(unittest.TestCase):
                    [r"\d+ of \d+ keys checked", r"\d+ of \d+ keys copied"], r"(?s:.*)The whole report.*\n" + done)
         copy = shutil.copytree(self.stopped, self.new_path(), symlinks=True)
         self.check([LAUNCH, "recover", f"--data-dir={copy}"], [r"\d+ of \d+ pages checked"], r"(?s:.*)", status=1)
+
+    def test_each_pass_of_salvage_has_its_own_label(self):
+        with Node(BUILD, has_etcd=False, http_processes=1) as node:
+            for key, value in ("rotten", "this text rots".ljust(5000)), ("a", "1"), ("b", "2"):
+                node.put(key, value)
+                node.stop()  # a commit
+                node.start()
+            node.stop()
+            self.assertTrue(files.flip_text(files.store_of(node), b"this text rots"))
+            output = on_terminal([LAUNCH, "restore", "--salvage", node.data, f"--data-dir={self.new_path()}"])
+        counts = {}
+        for count, label in re.findall(r"\r(\d+) of \d+ (keys [a-z ]*[a-z])", output):
+            counts.setdefault(label, []).append(int(count))
+        self.assertEqual(list(counts)[:2], ["keys checked", "keys checked in the previous commit"])
+        for label, each in counts.items():
+            self.assertEqual(each, sorted(each), label)
 
     def test_etcd_snapshot(self):
         snapshot = self.new_path()
