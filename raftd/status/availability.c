@@ -117,7 +117,10 @@ static void explain_waiting(const struct availability *availability,
     const struct reason *cause = seeds_reason(*availability->options.seeds);
     struct reason own;
     if (consensus_cluster_number(availability->options.consensus)) {
-        reason_set(&state->reason, BECAUSE(added));
+        if (consensus_has_leader(availability->options.consensus))
+            reason_set(&state->reason, reason_added, "this node is joining, and has no data yet");
+        else
+            reason_set(&state->reason, BECAUSE(added));
         return;
     }
     if (!cause)

@@ -253,7 +253,7 @@ endforeach
 
 snapshot_progress = find_program('cluster/snapshot_progress.py')
 test('snapshot_progress', snapshot_progress, suite: 'integration', timeout: 300, depends: binaries,
-  args: [meson.project_build_root(), 'Join', 'Repair'])
+  args: [meson.project_build_root(), 'Join', 'Tokens', 'Repair'])
 test('snapshot_progress_nightly', snapshot_progress, suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
   args: [meson.project_build_root(), 'Others'])
 

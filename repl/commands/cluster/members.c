@@ -95,6 +95,8 @@ static void append_table(const cJSON *configuration, struct buffer *into)
         table_add(&table, "%s", state);
         if (snapshot && !strcmp(json_get_text(snapshot, "node_id"), json_get_text(server, "id")))
             table_add(&table, "%s (snapshot: %s)", lag, json_get_text(snapshot, "progress"));
+        else if (snapshot && !strcmp(lag, "unknown") && !strcmp(state, "connected"))
+            table_add(&table, "%s (waits for its turn)", lag);
         else
             table_add(&table, "%s", lag);
         table_add(&table, "%s", address);

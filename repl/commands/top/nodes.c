@@ -20,6 +20,7 @@ static const char *ask(struct member *member, const char *path)
                                      .token = member->token,
                                      .timeout_ms = member->timeout_ms};
     enum client_result result = client_call(client, &request, &error);
+    member->is_unready = !result && client->answer.status == 503;
     if (!result && client->answer.status != 200)
         client_describe_failure(&client->answer, &error);
     if (result || client->answer.status != 200) {

@@ -19,6 +19,7 @@ struct member {
     cJSON *status, *configuration;  /* NULL: it did not answer */
     struct sample before, now;      /* `before` is empty until there are two */
     char problem[ERROR_TEXT_BYTES]; /* why it did not answer; "": it did */
+    bool is_unready;                /* it sent 503, as a new node does until it has the tokens */
 };
 
 struct nodes {

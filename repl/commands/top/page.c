@@ -84,7 +84,7 @@ static const char *state_of(const struct member *member)
 {
     const char *membership = json_get_text(member->status, "membership");
     if (!member->status)
-        return "no answer";
+        return member->is_unready ? "not ready" : "no answer";
     if (!cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")))
         return "no raftd";
     if (!cJSON_IsTrue(cJSON_GetObjectItem(member->status, "storaged_up")))

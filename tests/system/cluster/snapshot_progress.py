@@ -16,7 +16,7 @@ from typing import Any
 from support.lib.cluster import Cluster
 from support.lib.distance import HOST, Link, enter_network
 from support.lib.http_client import request
-from support.lib.node import STABLE_LEADER, Node
+from support.lib.node import STABLE_LEADER, Node, new_secret
 from support.lib.testing import run_tests
 from system.damage import files
 
@@ -131,6 +131,27 @@ class Join(Case):
         self.finish()
 
 
+class Tokens(Case):
+    def test_new_node_without_the_tokens_does_not_look_dead(self) -> None:
+        token = self.node.settings["initial_token_file"] = new_secret(BUILD, "token", self.cluster.folder / "token")
+        for node in self.leader, self.follower:
+            node.stop()
+            node.settings["initial_token_file"] = token
+        self.leader.spawn()
+        self.follower.start()
+        self.begin_join()
+
+        def shell(node: Node, command: str) -> str:
+            return subprocess.run([f"{BUILD}/conure-repl", f"--server={node.url}", f"--token-file={token}", command],
+                                  text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+        reason = r"this node is joining, and has no data yet \(HTTP 503\)"
+        page = self.leader.wait_until("an answer", lambda: "HTTP 503" in (text := shell(self.leader, "top")) and text)
+        self.assertRegex(page, rf"\nn2 +staging +not ready .*\nn2 is receiving a snapshot: {PROGRESS}\nn2: {reason}\n")
+        self.assertRegex(shell(self.node, "status"), reason)
+        self.node.kill()
+        self.assertRegex(shell(self.leader, "top"), r"\nn2 +staging +no answer ")
+
+
 class Repair(Case):
     def test_views_follow_a_repair(self) -> None:
         self.node.start()
@@ -159,7 +180,18 @@ class Others(Case):
         self.begin_join()
         second = self.cluster.add(host=HOST).spawn()
         second.wait_until("it knows why", lambda: "one snapshot at a time, now to n2" in readiness(second)["detail"])
+        self.assertRegex(self.leader.shell("members"), r"\nn3 +staging +connected +unknown \(waits for its turn\) ")
         self.finish()
+
+    def test_removed_new_node_joins_again_unless_it_is_stopped(self) -> None:
+        self.begin_join()
+        self.leader.shell("remove", "n2")
+        self.node.wait_until("it gives up", lambda: "event=invitation_expired" in self.node.output())
+        self.leader.wait_until("it is added again", lambda: "\nn2 " in self.leader.shell("members"))
+        self.node.stop()
+        self.leader.shell("remove", "n2")
+        self.assertNotIn("\nn2 ", self.leader.shell("members"))
+        self.expect_none(self.leader, self.follower)
 
     def test_views_follow_a_member_that_is_far_behind(self) -> None:
         self.node.start()
