@@ -43,7 +43,12 @@ static void report_stranger(const struct config *config, const char *id, const c
 {
     struct fetched ready =
         fetch(config, (struct fetch_call){.url = url, .path = "/readyz", .is_unchecked = true});
-    if (readiness_lacks_data(json_get_text(ready.json, "code")))
+    if (ready.has_timed_out || fetched_has_reason(&ready, reason_raftd_down))
+        finding_problem("troubleshooting.md#unreachable-member",
+                        "%s accepts connections, but does not respond: check whether its machine "
+                        "or its disk hangs, and run conure-launch doctor there",
+                        id);
+    else if (readiness_lacks_data(json_get_text(ready.json, "code")))
         finding_problem(
             "quorum-loss.md",
             "%s runs, but without its data, so it does not count towards the quorum" THEN
@@ -86,16 +91,20 @@ static void check_server(struct doctor *doctor, const cJSON *server)
     struct fetched answer =
         fetch(doctor->config,
               (struct fetch_call){.url = url, .path = "/livez", .is_unchecked = !knows_ca});
-    int last,
-        code = ports_try(address, PROBE_MS_MAX, &last) ? -last : 0; /* one address must work */
+    int last, result = ports_try(address, PROBE_MS_MAX, &last);
+    int code = result ? -last : 0; /* one address must work */
     if (code == ETIMEDOUT)
         finding_problem(section,
                         "%s: no answer from %s: its machine is off, or a firewall blocks the port "
                         "(iptables -S, nft list ruleset)",
                         id, address);
-    else if (code)
+    else if (code == ECONNREFUSED)
         finding_problem(section, "%s does not run at %s (%s): start it", id, address,
                         strerror(code));
+    else if (code)
+        finding_problem(section,
+                        "%s cannot be reached at %s (%s): check its machine and the network", id,
+                        address, result == -ENOENT ? "name lookup failed" : strerror(code));
     else if (cJSON_IsTrue(json_get(server, "incompatible")))
         finding_problem(
             SKIPPED_RELEASE,
@@ -117,6 +126,26 @@ static void check_server(struct doctor *doctor, const cJSON *server)
         finding_ok("%s answers", id);
     check_clock(url, &answer);
     fetched_free(&answer);
+}
+
+/* Such a member answers like any other. It is only a warning, because this node is in order. */
+static void check_data_of_others(const struct config *config)
+{
+    struct fetched nodes = fetch(config, (struct fetch_call){.path = "/nodes"});
+    const cJSON *member, *condition;
+    cJSON_ArrayForEach(member, json_get(nodes.json, "members"))
+    {
+        const char *id = json_get_text(member, "id");
+        cJSON_ArrayForEach(condition, json_get(member, "conditions"))
+        {
+            const char *name = json_get_text(condition, "name");
+            if (strcmp(id, json_get_text(nodes.json, "node_id")) != 0 &&
+                (!strcmp(name, "state_differs") || !strcmp(name, "data_lost")))
+                finding_warning("%s has different data (%s): run conure-launch doctor there", id,
+                                name);
+        }
+    }
+    fetched_free(&nodes);
 }
 
 /* /readyz needs no token. A node with a cluster of its own fails the check of its membership. */
@@ -260,6 +289,8 @@ void check_members(struct doctor *doctor)
     {
         check_server(doctor, server);
     }
+    if (cJSON_GetArraySize(servers) > 1)
+        check_data_of_others(config);
     if (config->members_file[0])
         check_listed(config, servers);
     if (cJSON_GetArraySize(servers) == 1)

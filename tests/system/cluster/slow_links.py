@@ -17,10 +17,11 @@ import time
 import unittest
 
 from support.lib.cluster import Cluster
-from support.lib.distance import HOST, Link, enter_network
+from support.lib.distance import HOST, Link, enter_network, ip
 from support.lib.http_client import request
 from support.lib.node import Node
 from support.lib.ports import port_of
+from support.lib.process import frozen
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 
@@ -142,6 +143,24 @@ class Firewall(Case):
         text = self.doctor(node, "quorum_unreachable")
         self.assertIn("quorum-loss.md", text)
         self.assertNotIn("has a leader", text)
+
+    def test_doctor_tells_a_frozen_member_and_a_missing_route(self) -> None:
+        cluster = self.cluster(2, election_timeout="500ms")
+        node, other = cluster.nodes
+        Link(other)
+        cluster.start()
+        for pids in other.pids(), [other.pid("launch"), other.pid("raftd")]:
+            with frozen(*pids):
+                text = self.doctor(node, "quorum_unreachable")
+            self.assertIn("n1 accepts connections, but does not respond", text)
+            self.assertNotRegex(text, "cluster_key_file differs|move the data directory")
+            cluster.wait_until_healthy()
+        address = other.settings["raft_advertise_addr"]
+        ip(f"route add unreachable {address.split(':')[0]}")
+        text = self.doctor(node, "quorum_unreachable")
+        self.assertIn(f"n1 cannot be reached at {address} (No route to host)", text)
+        self.assertNotIn("start it", text)
+        other.kill()  # it could not hand over
 
 
 class DefaultTimeouts(Case):

@@ -91,6 +91,9 @@ class Divergence(unittest.TestCase):
         transfer = f"{BUILD}/conure-repl", f"--data-dir={leader.data}", "transfer", bad.name
         wait_for("a refusal", lambda: b"its data differs" in subprocess.run(transfer, capture_output=True).stderr)
         other.wait_until("it knows, too", lambda: f"event=state_differs node_id={bad.name}" in other.output())
+        for node in leader, other:
+            node.wait_until("its doctor warns", lambda: f"[!] members {bad.name} has different data" in advice(node))
+            self.assertEqual(advice(node).count("has different data"), 1)
         save = "etcdctl", f"--endpoints={bad.etcd}", "snapshot", "save", self.cluster.folder / "saved"
         self.assertIn(b"corrupt cluster", subprocess.run(save, capture_output=True, timeout=PATIENCE_S).stderr)
 
