@@ -76,8 +76,13 @@ static bool is_busy(const struct duplex *duplex)
     return duplex->kind->is_busy && duplex->kind->is_busy(duplex);
 }
 
+/* A client that keeps renewing must not prolong a drain. */
 static bool may_read(const struct duplex *duplex)
 {
+    const struct request *request = duplex->out.request;
+    if (request->server->is_draining && duplex->kind->is_busy && duplex->has_message &&
+        !request->has_whole_body)
+        return false;
     return !is_busy(duplex) || (duplex->kind->reads_ahead && duplex->kind->reads_ahead(duplex));
 }
 
@@ -241,12 +246,27 @@ static void check(struct duplex *duplex)
         duplex_end(duplex, call_lost_access(request));
 }
 
-/* A call that only waits for its last responses is completed like a unary one. The error must not be
- * "no leader", after which etcd's client cancels its watches instead of resuming them. */
+static void on_drain_timer(void *context)
+{
+    duplex_wake(context);
+}
+
+/* A client may use a stream like a unary call, so its first message is awaited, and those that were
+ * read get their responses. The error must not be "no leader", after which etcd's client cancels its
+ * watches instead of resuming them. */
 static void check_drain(struct duplex *duplex)
 {
     const struct request *request = duplex->out.request;
-    if (request->server->is_draining && !(request->has_whole_body && is_busy(duplex)))
+    uint64_t end_ms = 0;
+    if (!request->server->is_draining)
+        return;
+    if (is_busy(duplex))
+        end_ms = request->server->drain_started_ms + HTTPD_DRAIN_MS_MAX;
+    else if (duplex->kind->is_busy && !duplex->has_message)
+        end_ms = request->started_us / 1000 + HTTPD_DRAIN_FRESH_MS_MAX;
+    if (loop_now_ms(duplex->front->loop) < end_ms)
+        loop_timer_set(duplex->front->loop, &duplex->drain_timer, end_ms, on_drain_timer, duplex);
+    else
         duplex_end(duplex, &etcd_stopped);
 }
 
@@ -294,6 +314,7 @@ static void free_stream(struct stream *out)
         duplex->kind->free(duplex);
     TAILQ_REMOVE(&etcd_of(duplex->front)->streams, duplex, link);
     loop_timer_cancel(duplex->front->loop, &duplex->deadline);
+    loop_timer_cancel(duplex->front->loop, &duplex->drain_timer);
     liveness_remove_stream(duplex->front->liveness);
     arena_free(&duplex->arena);
     buffer_free(&duplex->unsent);

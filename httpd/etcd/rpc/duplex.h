@@ -39,7 +39,7 @@ struct duplex {
     struct arena arena;   /* of the message that is being read */
     struct buffer unsent; /* messages with their frames */
     size_t held;          /* their size in the budget */
-    struct loop_timer deadline;
+    struct loop_timer deadline, drain_timer;
     TAILQ_ENTRY(duplex) link; /* in etcd.streams */
     bool has_message;         /* the client has sent one */
     size_t allowed_bytes;     /* duplex_allow */

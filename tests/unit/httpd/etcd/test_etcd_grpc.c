@@ -343,6 +343,35 @@ START_TEST(test_single_renewal_is_completed_at_a_restart)
 }
 END_TEST
 
+/* Go's KeepAliveOnce does not end its side. A second message would not be read. */
+START_TEST(test_first_renewal_of_a_stream_is_completed_at_a_restart)
+{
+    begin();
+    send_call(STREAM, "", LEASE, true);
+    expect_status(0);
+    size_t response_bytes = call.answer.length;
+    send_call(STREAM, "", BYTES(""), false);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count);
+    front_drain(&fixture.front);
+    fixture_turn(&fixture, 0);
+    for (unsigned i = 0; i < 2; i++)
+        http2_call_send(&call, LEASE.bytes, LEASE.length, false);
+    expect_status(14);
+    ck_assert_uint_eq(call.answer.length, response_bytes);
+    expect_drained(0);
+}
+END_TEST
+
+START_TEST(test_stream_without_a_renewal_ends_at_a_restart)
+{
+    begin();
+    send_call(STREAM, "", BYTES(""), false);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count);
+    front_drain(&fixture.front);
+    expect_drained(0);
+}
+END_TEST
+
 /* The first token ends the access of clients without one. */
 START_TEST(test_waits_end_without_access)
 {
@@ -698,8 +727,9 @@ UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
           test_json_messages_of_streams_have_a_limit, test_grpc_deadline_has_units,
           test_grpc_deadline_is_counted_from_the_head, test_waits_end_at_the_deadline,
           test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
-          test_waits_end_without_access, test_streams_end_without_a_leader,
-          test_only_watches_end_if_nothing_is_applied,
+          test_first_renewal_of_a_stream_is_completed_at_a_restart,
+          test_stream_without_a_renewal_ends_at_a_restart, test_waits_end_without_access,
+          test_streams_end_without_a_leader, test_only_watches_end_if_nothing_is_applied,
           test_node_that_can_forward_serves_clients_that_return,
           test_late_read_is_refused_but_not_the_write_behind_it,
           test_goaway_excludes_all_waiting_reads, test_late_write_is_never_refused,
