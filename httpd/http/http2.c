@@ -335,7 +335,8 @@ static void say_goodbye(struct http2 *http2)
     http2_say_goodbye(http2, nghttp2_session_get_last_proc_stream_id(http2->session));
 }
 
-/* Whether to end the connection now, because it has no requests and there is a reason. */
+/* Whether to end the connection now, because it has no requests and there is a reason. After
+ * the first GOAWAY of a drain, requests that are on their way get their time. */
 static bool must_leave(struct http2 *http2)
 {
     struct connection *connection = http2->connection;
@@ -343,7 +344,7 @@ static bool must_leave(struct http2 *http2)
     http2->has_answered = false;
     return !http2->has_left && !connection->streams_count &&
            (connection->ends_if_idle ||
-            (has_answered && server_closes_after_answer(connection->server)));
+            (has_answered && !http2->left_ms && server_closes_after_answer(connection->server)));
 }
 
 static bool is_over(const struct http2 *http2)

@@ -385,6 +385,22 @@ START_TEST(test_http2_drain_answers_what_has_arrived)
 }
 END_TEST
 
+START_TEST(test_http2_answer_does_not_shorten_the_time_between_goaways)
+{
+    struct http2_call held_call;
+    struct server *server = begin(0);
+    http2_call_begin(&held_call, &client, "GET", "/test/hold", NULL, NULL);
+    HTTP2_WAIT_FOR(&client, held_count == 1);
+    front_drain(&fixture.front);
+    request_answer(TAILQ_FIRST(&held), HTTP_OK, reply_ok());
+    HTTP2_WAIT_FOR(&client, client.is_closed);
+    ck_assert_uint_ge(loop_now_ms(server->loop) - server->drain_started_ms,
+                      HTTPD_DRAIN_IDLE_MS_MAX);
+    http2_call_free(&held_call);
+    end();
+}
+END_TEST
+
 START_TEST(test_http2_idle_connection_gives_its_place_to_another_one)
 {
     struct http2_call call;
@@ -661,6 +677,7 @@ UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers
           test_http2_ten_thousand_streams_on_one_connection,
           test_http2_reset_or_lost_connection_ends_requests, test_http2_pings_of_both_sides,
           test_http2_long_answer_confirms_ping_early, test_http2_drain_answers_what_has_arrived,
+          test_http2_answer_does_not_shorten_the_time_between_goaways,
           test_http2_idle_connection_gives_its_place_to_another_one,
           test_http2_server_confirms_a_part_of_a_request_of_http_1_1,
           test_http2_long_heads_are_refused,
