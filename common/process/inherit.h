@@ -37,9 +37,13 @@ int inherit_listen_fd(void);
 /* Returns the descriptor, or -1 if there is none. */
 int inherit_shared_fd(void);
 
-/* While the launcher restarts storaged or raftd on purpose, it locks this byte of the front ends' shared
+/* While the launcher restarts a daemon on purpose, it locks this byte of the front ends' shared
  * memory. A lock needs no disk, ends with the launcher, and means nothing to other releases. */
-enum inherit_restart { INHERIT_RESTART_STORAGED = 1024, INHERIT_RESTART_RAFTD = 1025 };
+enum inherit_restart {
+    INHERIT_RESTART_STORAGED = 1024,
+    INHERIT_RESTART_RAFTD = 1025,
+    INHERIT_RESTART_FRONT = 1026, /* any of them; a front end looks at it once, after SIGTERM */
+};
 void inherit_mark_restart(int shared_fd, enum inherit_restart daemon, bool is_restarting);
 bool inherit_is_restarting(enum inherit_restart daemon);
 

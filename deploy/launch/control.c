@@ -272,7 +272,8 @@ static void advance_reload(struct control *control)
             roll_back(control, service);
         else if (service->state != STATE_READY && service->state != STATE_STOPPED)
             return;
-        else if (loop_timer_is_set(&service->planned_timer) && node_is_catching_up(node))
+        else if (!kind_is_front(service->kind) && loop_timer_is_set(&service->planned_timer) &&
+                 node_is_catching_up(node))
             return; /* the front ends still hold requests, which they could not finish */
     }
     unsigned queued = node->phase == NODE_STOPPING ? 0 : without_stopped(node, control->queued);

@@ -374,9 +374,9 @@ static int add_service(struct node *node, const struct service_kind *kind, unsig
     service->plan.shared_fd = kind_is_front(kind) ? node->share_fd : -1;
     service->plan.number = number;
     service->share_fd = node->share_fd;
-    if (!kind_is_front(kind))
-        service->mark =
-            kind == node->plan->kinds ? INHERIT_RESTART_STORAGED : INHERIT_RESTART_RAFTD;
+    service->mark = kind_is_front(kind)         ? INHERIT_RESTART_FRONT
+                    : kind == node->plan->kinds ? INHERIT_RESTART_STORAGED
+                                                : INHERIT_RESTART_RAFTD;
     return code;
 }
 

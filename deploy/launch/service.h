@@ -79,7 +79,7 @@ struct service {
 
     /* For the front ends, which wait for a planned restart. */
     int share_fd;
-    enum inherit_restart mark;       /* 0: the daemon is a front end itself */
+    enum inherit_restart mark;       /* 0: none */
     struct loop_timer planned_timer; /* set while the mark is */
 };
 

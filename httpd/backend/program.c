@@ -19,11 +19,25 @@
 
 static const struct program *program;
 
+static void drain_when_retired(void *context)
+{
+    static struct loop_timer timer;
+    struct front *front = context;
+    if (server_retire(&front->server))
+        loop_timer_set(front->loop, &timer, loop_now_ms(front->loop) + HTTPD_DRAIN_POLL_MS,
+                       drain_when_retired, front);
+    else
+        front_drain(front);
+}
+
 static void on_stop_signal(void *context, int signal_number)
 {
     logger_info("draining", "signal=%d", signal_number);
     inherit_notify("STOPPING=1");
-    front_drain(context);
+    if (inherit_is_restarting(INHERIT_RESTART_FRONT))
+        drain_when_retired(context);
+    else
+        front_drain(context);
 }
 
 /* Landlock cannot hide one file of a directory. Without Landlock, sandbox_enter has already warned. */

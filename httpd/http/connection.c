@@ -358,7 +358,7 @@ static void begin_answer(struct connection *connection)
     bool is_head = request->method == METHOD_HEAD;
     connection->has_chunks = stream && !request->head.is_1_0;
     request->closes = request->closes || (stream && !is_head && !connection->has_chunks) ||
-                      connection->server->is_diverting ||
+                      connection->server->is_diverting || connection->server->retire_started_ms ||
                       server_closes_after_answer(connection->server);
     struct reply_options options = {.status = request->answer_status,
                                     .closes = request->closes,
@@ -471,6 +471,7 @@ static enum step greet(struct connection *connection)
     }
     connection->is_readable = channel_has_received(&connection->channel);
     connection->state = CONNECTION_HEAD;
+    connection->idle_since_ms = loop_now_ms(connection->server->loop);
     limit(connection, HTTPD_IDLE_MS_MAX);
     if (code == -EPROTONOSUPPORT)
         return refuse_scheme(connection, BECAUSE(needs_https));

@@ -329,6 +329,10 @@
  * retried elsewhere before, and a probe with a timeout of one second must still get its response. */
 #define HTTPD_GREETING_DELAY_MS 500u
 
+/* Before a planned restart, a client has so long after its last response to use its HTTP/1.1
+ * connection once more (server_retire). The restart takes longer by at most this time. */
+#define HTTPD_RETIRE_MS_MAX 1000u
+
 /* At the end, idle connections are closed after a short time; a little later if they never carried
  * a request, because one may be on its way. */
 #define HTTPD_DRAIN_POLL_MS 50u

@@ -308,6 +308,21 @@ void server_expire_requests(struct server *server)
     }
 }
 
+bool server_retire(struct server *server)
+{
+    uint64_t now_ms = loop_now_ms(server->loop);
+    const struct connection *each;
+    if (!server->retire_started_ms)
+        server->retire_started_ms = now_ms;
+    TAILQ_FOREACH(each, &server->connections, link)
+    {
+        if (each->state == CONNECTION_HEAD && each->has_served &&
+            now_ms < MIN(each->idle_since_ms, server->retire_started_ms) + HTTPD_RETIRE_MS_MAX)
+            return true;
+    }
+    return false;
+}
+
 /* Whether the connection only waits for a client that has received everything to close it. */
 static bool is_delivered(const struct connection *connection)
 {

@@ -118,6 +118,7 @@ struct server {
     struct loop_timer hold_timer, pause_timer, drain_timer, polite_timer, http2_timer;
     unsigned streams_count; /* requests in progress with HTTP/2 */
     struct budget budget;
+    uint64_t retire_started_ms; /* 0: server_retire was not called */
     uint64_t drain_started_ms;
     loop_fn *on_drained;
     void *on_drained_context;
@@ -163,6 +164,10 @@ bool server_uses_tls(const struct server *server);
  * because one machine can use all addresses that begin with them. */
 void server_read_network(const struct sockaddr *address, uint8_t ret_network[16]);
 
+/* Closing an idle HTTP/1.1 connection races with its next request, but "Connection: close" does not.
+ * From the first call on, each response has that field; otherwise the server works as usual. Returns
+ * whether server_drain should wait, because a client may soon use its connection again. */
+bool server_retire(struct server *server);
 /* Accepts no more connections, answers the requests that have arrived, and closes each connection
  * after its answer. New connections wait in the backlog for the next process that uses the socket.
  * Calls `on_drained`, if it is not NULL, at the end of a turn, when no connection is left or

@@ -322,7 +322,7 @@ planned_restart = find_program('operation/planned_restart.py')
 test('planned_restart', planned_restart, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Single', 'Gated'])
 test('planned_restart_long', planned_restart, suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
-  args: [meson.project_build_root(), 'Single', 'Large', 'Hanging', 'Three'], env: {'CONURE_ROUNDS': '5'})
+  args: [meson.project_build_root(), 'Single', 'Large', 'Hanging', 'GatedThree', 'Three'], env: {'CONURE_ROUNDS': '5'})
 test('planned_restart_with_previous', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'],
   timeout: 1800, depends: binaries,
   args: [meson.project_build_root(), planned_restart.full_path(), meson.project_build_root(), 'Previous'])

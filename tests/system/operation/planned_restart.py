@@ -14,10 +14,12 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 import grpc
@@ -27,6 +29,7 @@ from support.lib.etcd_clients import METHODS, Grpc, prefix
 from support.lib.etcd_messages import TYPES
 from support.lib.http_client import bearer, connect, request
 from support.lib.node import STABLE_LEADER, Node
+from support.lib.pki import self_signed
 from support.lib.process import frozen
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
@@ -112,7 +115,7 @@ class Load:
         self.grpc.call("Unlock", key=self.grpc.call("Lock", name=b"lock%d" % lease, lease=lease).key)
 
     def stream(self, name, /, **fields):
-        """A stream ends with its etcdd. etcd's clients then open it again."""
+        """A watch ends with its etcdd. etcd's clients then open it again."""
         while True:
             may_end = self.etcdd_restarts
             try:
@@ -122,7 +125,7 @@ class Load:
                     raise
 
     def grpc_kinds(self):
-        call, first = self.grpc.call, self.stream
+        call = self.grpc.call
         return {f"grpc {name}": kind for name, kind in {
             "put": lambda: self.put(lambda key: call("Put", key=key.encode(), value=b"v")),
             "get": lambda: call("Range", key=b"fixed"),
@@ -131,8 +134,8 @@ class Load:
             "txn": lambda: call("Txn", success=[{"request_put": {"key": b"txn"}}]),
             "reading txn": lambda: call("Txn", success=[{"request_range": {"key": b"fixed"}}] * 2),
             "lease": lambda: call("LeaseTimeToLive", ID=self.lease),
-            "renewal": lambda: first("LeaseKeepAlive", ID=self.lease),
-            "watch": lambda: first("Watch", create_request={"key": b"fixed"}),
+            "renewal": lambda: self.grpc.first("LeaseKeepAlive", ID=self.lease),
+            "watch": lambda: self.stream("Watch", create_request={"key": b"fixed"}),
             "members": lambda: call("MemberList"),
             "lock": self.grpc_lock}.items()}
 
@@ -202,6 +205,56 @@ class Single(Case):
         self.assertEqual(load.failures, [])
         self.check_written_once(load)
 
+    def test_pausing_client_is_told_to_close(self):
+        """Its connection is not closed while it is idle, and new connections do not wait for it."""
+        def put(connection):
+            connection.request(*line.split(), '{"key": "aw=="}')
+            response = connection.getresponse()
+            response.read()
+            self.assertEqual(response.status, 200)
+            return response.will_close
+
+        node = self.enterContext(Node(BUILD, http_processes=1, etcd_processes=1))
+        for daemon, address, line in ("httpd", node.http, "PUT /kv/k"), ("etcdd", node.etcd, "POST /v3/kv/put"):
+            for attempt in itertools.count(1):  # a slow machine can miss HTTPD_RETIRE_MS_MAX
+                self.assertLess(attempt, 10)
+                with contextlib.ExitStack() as stack:
+                    pausing, silent, new = (stack.enter_context(contextlib.closing(connect(address))) for _ in range(3))
+                    began, drains = time.monotonic(), node.output().count("event=draining")
+                    self.assertFalse(put(pausing) or put(silent))
+                    stack.callback(launch(node, "restart", daemon).wait, PATIENCE_S)
+                    wait_for("SIGTERM", lambda: node.output().count("event=draining") > drains)
+                    time.sleep(0.3)  # longer than HTTPD_DRAIN_IDLE_MS_MAX
+                    try:
+                        self.assertEqual([put(new), put(pausing)], [True, True])
+                    except (AssertionError, ConnectionError):
+                        if time.monotonic() - began < 1:
+                            raise
+                        continue
+                    self.assertEqual(silent.sock.recv(1), b"")
+                    break
+
+    def test_slow_handshake_is_not_idle_time(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="conure-tls-")))
+        node = self.enterContext(Node(BUILD, http_processes=1, **self_signed(folder)))
+        host, port = node.http.rsplit(":", 1)
+        plain = self.enterContext(socket.create_connection((host, int(port)), PATIENCE_S))
+        node.wait_until_ready()  # so httpd has accepted the earlier connection
+        time.sleep(0.8)
+        began, command = time.monotonic(), launch(node, "restart", "httpd")
+        self.addCleanup(command.wait)
+        wait_for("SIGTERM", lambda: "event=draining" in node.output())
+        time.sleep(0.2)  # together HTTPD_DRAIN_FRESH_MS_MAX
+        try:
+            with node.context.wrap_socket(plain, server_hostname=host) as secure:
+                time.sleep(0.1)  # longer than HTTPD_DRAIN_POLL_MS
+                secure.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                self.assertEqual(secure.recv(8), b"HTTP/1.1")
+        except (AssertionError, OSError):
+            if time.monotonic() - began < 1.2:
+                raise
+            self.skipTest("this machine was too slow for the drain")
+
     def test_no_client_keeps_a_daemon_from_stopping(self):
         node = self.enterContext(Node(BUILD))
         for number in range(20):
@@ -234,8 +287,7 @@ class Gate(Case):
     `broken` does."""
 
     def setUp(self):
-        self.node = Node(BUILD, PATIENT_READS, http_processes=1)
-        self.node.release = folder = self.programs({})
+        folder = self.programs({})
         self.closed, self.broken, self.waiting = folder / "closed", folder / "broken", folder / "waiting"
         for daemon in "storaged", "raftd":
             script = folder / f"conure-{daemon}"
@@ -243,9 +295,15 @@ class Gate(Case):
             script.write_text(f"#!/bin/sh\nwhile [ -e {self.closed} ]; do : > {self.waiting}; sleep 0.02; done\n"
                               f'[ -e {self.broken} ] && exit 1\nexec {BUILD}/conure-{daemon} "$@"\n')
             script.chmod(0o755)
-        self.enterContext(self.node).put("key", "v")
+        self.start(folder)
+        self.node.put("key", "v")
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(210))
         self.addCleanup(self.closed.unlink, missing_ok=True)
+
+    def start(self, programs):
+        self.node = Node(BUILD, PATIENT_READS, http_processes=1)
+        self.node.release = programs
+        self.enterContext(self.node)
 
     def begin_restart(self, daemon):
         self.closed.touch()
@@ -347,6 +405,43 @@ class Hanging(Gate):
         self.assertEqual([read.result(), self.send("GET /kv/key").result()], [503, 503])
         self.closed.unlink()
         self.assertEqual(self.node.wait_until_ready().get("key"), "v")
+
+
+class GatedThree(Gate):
+    """`node` is the leader."""
+
+    def start(self, programs):
+        cluster = Cluster(BUILD, PATIENT_READS, follower_mode="forward")
+        for node in cluster.nodes:
+            node.release = programs
+        self.node = self.enterContext(cluster).nodes[cluster.leader()]
+        self.others = [node for node in cluster.nodes if node is not self.node]
+
+    def test_forwarded_writes_outlast_a_slow_start_of_storaged(self):
+        loads = [Load(node) for node in self.others]
+        for load in loads:
+            load.kinds = {name: load.kinds[name] for name in ("put", "grpc put", "txn", "lock")}
+        with loads[0], loads[1]:
+            command = self.begin_restart("storaged")
+            wait_for("another leader", lambda: any(node.is_leader() for node in self.others))
+            self.closed.unlink()  # only this storaged can report the results of the first second
+            self.assertEqual(command.wait(), 0)
+            for load in loads:
+                load.advance()
+        self.assertEqual([failure for load in loads for failure in load.failures], [])
+        self.check_written_once(loads[0])
+
+    def test_read_keeps_its_time_if_no_other_member_serves(self):
+        """While raftd is away, the front end cannot know that."""
+        for node in self.others:
+            self.assertEqual(launch(node, "stop", "raftd").wait(), 0)
+        self.begin_restart("raftd")
+        with contextlib.closing(connect(self.node.http)) as connection:
+            connection.request("GET", "/kv/key")
+            self.closed.unlink()
+            response = connection.getresponse()
+            self.assertEqual(response.status, 503)
+            self.assertNotIn(b"took too long", response.read())
 
 
 class Three(Case):
