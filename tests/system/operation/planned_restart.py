@@ -285,6 +285,7 @@ class Large(Case):
 class Gate(Case):
     """A script takes the place of raftd and storaged. It waits while the file `closed` exists, and fails while
     `broken` does."""
+    environment = {}
 
     def setUp(self):
         folder = self.programs({})
@@ -301,7 +302,7 @@ class Gate(Case):
         self.addCleanup(self.closed.unlink, missing_ok=True)
 
     def start(self, programs):
-        self.node = Node(BUILD, PATIENT_READS, http_processes=1)
+        self.node = Node(BUILD, PATIENT_READS, http_processes=1, environment=self.environment)
         self.node.release = programs
         self.enterContext(self.node)
 
@@ -387,6 +388,8 @@ class Gated(Gate):
 
 
 class Hanging(Gate):
+    environment = {"MALLOC_PERTURB_": "0"}  # meson sets it, which makes the unused part of each buffer resident
+
     def test_start_that_hangs(self):
         """Writes end at their time limit, and hold no more memory than usual. Then the launcher gives up."""
         def put():
