@@ -21,7 +21,7 @@ from support.lib.node import Node
 from support.lib.pki import self_signed
 
 INTERVAL_S = 15
-NOW = 120  # the sample at which the rules are evaluated, after half an hour
+NOW = 68  # the sample at which the rules are evaluated; the longest `for` is shorter
 
 
 def since(seconds, before, after):
@@ -79,7 +79,7 @@ CASES = [
     ("NodeBehind", {"raft_commit_index{1}": 20000, "raft_applied_index{1}": 5}),
     ("DaemonRestarts", {"daemon_restarts_total{1}": since(300, 0, 4), "daemon_restarts_total{2}": since(300, 0, 1)}),
     ("HistoryDropped", {"store_history_dropped_bytes_total{1}": burst(300),
-                        "store_history_dropped_bytes_total{2}": burst(1500)}),
+                        "store_history_dropped_bytes_total{2}": burst(900)}),
     ("QuotaAlmostReached", {"store_quota_used_bytes{1}": 80, "store_quota_bytes{1}": 100}),
     ("QuotaReached", {"store_quota_used_bytes{1}": 100, "store_quota_bytes{1}": 100,
                       'node_condition{1,condition="quota_reached"}': 1}),
