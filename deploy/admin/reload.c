@@ -90,8 +90,8 @@ static bool is_outdated(const struct config *config, enum config_scope scope)
     return false;
 }
 
-/* raftd starts without this file, but can then verify no seed. GnuTLS does not know OpenSSL's trusted
- * certificates, which libcurl may accept. */
+/* raftd starts without this file, but can then verify no seed. So only a new value is checked.
+ * GnuTLS does not know OpenSSL's trusted certificates, which libcurl may accept. */
 static int check_ca(const char *path, struct error *error)
 {
     struct stat status;
@@ -127,7 +127,8 @@ static int check_certificates(const struct config *config, struct error *error)
  * stay do not need their files: an operator may have deleted the initial token. */
 static int check_new_daemons(const struct config *config, struct error *error)
 {
-    int code = check_ca(config->tls_ca, error);
+    int code =
+        is_changed(config, config_key_of("tls_ca", '_')) ? check_ca(config->tls_ca, error) : 0;
     if (!code && is_outdated(config, SCOPE_RAFTD))
         code = start_check_files(config, error);
     if (code || !is_outdated(config, SCOPE_FRONTS))

@@ -181,6 +181,11 @@ class Reload(unittest.TestCase):
         before = daemons(self.node)
         flaws = {"missing": lambda path: None, "folder": pathlib.Path.mkdir, "empty": lambda path: path.touch(0o600),
                  "garbage": lambda path: (path.touch(0o600), path.write_text("-----BEGIN CERTIFICATE-----\n? ?\n"))}
+        for flaw, make in flaws.items():
+            with self.subTest(key="tls_ca", flaw=flaw):
+                make(path := folder / flaw)
+                self.expect(1, rf"\Aconure-launch: [^\n]*nothing was changed: [^\n]*{path}[^\n]*\n\Z", tls_ca=path)
+        ca = files.pop("tls_ca")
         for (key, path), (flaw, make) in itertools.product(files.items(), flaws.items()):
             with self.subTest(key=key, flaw=flaw):
                 kept = path.rename(folder / "kept")
@@ -192,10 +197,12 @@ class Reload(unittest.TestCase):
                     path.rmdir() if path.is_dir() else path.unlink(missing_ok=True)
                     kept.rename(path)
         self.assertEqual(daemons(self.node), before)
-        files["tls_ca"].unlink()
-        self.expect(1, "nothing was changed: cannot read tls_ca .*No such file", quota=QUOTA)
+        trusted = folder / "trusted"
+        trusted.write_text(output_of("openssl", "x509", "-trustout", "-in", files["tls_cert"]))
+        for path in trusted, ca:
+            self.expect(0, "tls_ca: applied", tls_ca=path)
+        ca.unlink()  # an unchanged one does not stop a reload, as in 0.7
         files["initial_token_file"].unlink()  # only daemons that start need it
-        files["tls_ca"].write_text(output_of("openssl", "x509", "-trustout", "-in", files["tls_cert"]))
         self.expect(0, "quota: applied", quota=QUOTA)
 
     def test_restart_passes_a_refused_file_to_no_other_daemon(self):
