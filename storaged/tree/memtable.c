@@ -1,5 +1,6 @@
 #include "storaged/tree/memtable.h"
 
+#include "storaged/tree/page_loader.h"
 #include "storaged/tree/pager.h"
 #include "storaged/tree/scout.h"
 #include "storaged/tree/view.h"
@@ -11,6 +12,7 @@
 /* A block fills contiguous pages that are written at once. */
 #define BLOCK_BYTES (FREEMAP_CLUSTER_PAGES * PAGE_BYTES)
 #define DELETED_BLOCKS 16u /* in one step */
+#define LOADED_BLOCKS 128u /* that a start reads from the disk at once */
 /* The log contains records that have moved to the tree since, and several versions of a record. */
 #define LOG_SHARE 3u
 /* Records move until this part of the memory is free for the next entry. */
@@ -530,6 +532,16 @@ static int replay_block(struct replay *replay, struct bytes block)
     return code || wire_finished(&reader) ? code : -EBADMSG;
 }
 
+/* The blocks are scattered over the file, so the kernel's readahead would mostly read other pages. */
+static void load_blocks(const struct memtable *memtable, uint64_t first)
+{
+    struct log_key from = log_key_of(first);
+    page_load_range(memtable->log, (struct scout_range){.from = {from.bytes, sizeof(from)},
+                                                        .direction = FORWARD,
+                                                        .records = LOADED_BLOCKS,
+                                                        .bytes = 2 * LOADED_BLOCKS * BLOCK_BYTES});
+}
+
 /* Calls replay_block for each block. */
 static int replay_all(struct replay *replay)
 {
@@ -537,18 +549,19 @@ static int replay_all(struct replay *replay)
     struct tree_position position = position_in(memtable->log);
     struct log_key first = log_key_of(0);
     struct tree_record record;
-    bool is_first = true;
     uint64_t kept = pager_verified_pages(memtable->log->pager);
     int code =
         position_seek(&position, (struct bytes){first.bytes, sizeof(first)}, CURSOR_AT_OR_AFTER);
-    for (; !code; is_first = false) {
+    for (uint64_t count = 0; !code; count++) {
+        if (count % LOADED_BLOCKS == 0)
+            load_blocks(memtable, count ? memtable->next_block : 0);
         code = position_load(&position, &record);
         if (code || !memtable_is_log(record.key))
             break;
         if (record.key.length != sizeof(first))
             return -EBADMSG;
         uint64_t block = block_of(record.key);
-        if (is_first)
+        if (!count)
             memtable->first_block = memtable->needed_block = memtable->round_block = block;
         else if (block != memtable->next_block)
             return -EBADMSG;

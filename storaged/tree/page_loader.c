@@ -54,11 +54,18 @@ static void await(int fd, uint64_t number, uint64_t pages)
     (void)!pread(fd, &last, 1, (off_t)((number + pages) * PAGE_BYTES - 1));
 }
 
-static void for_each_request(const struct page_load *load, void (*fn)(int, uint64_t, uint64_t))
+static void for_each_request(int fd, const struct page_run *runs, size_t count,
+                             void (*fn)(int, uint64_t, uint64_t))
 {
-    for (const struct page_run *run = load->runs; run < load->runs + load->count; run++)
+    for (const struct page_run *run = runs; run < runs + count; run++)
         for (uint64_t at = 0; at < run->pages; at += REQUEST_PAGES)
-            fn(load->fd, run->number + at, MIN(REQUEST_PAGES, run->pages - at));
+            fn(fd, run->number + at, MIN(REQUEST_PAGES, run->pages - at));
+}
+
+static void load_runs(int fd, const struct page_run *runs, size_t count)
+{
+    for_each_request(fd, runs, count, request);
+    for_each_request(fd, runs, count, await);
 }
 
 void page_load_run(const struct page_load *load)
@@ -67,7 +74,20 @@ void page_load_run(const struct page_load *load)
         return;
     for (unsigned i = 0; load->is_huge && i < load->count; i++)
         load_huge(load->fd, load->runs[i]);
-    for_each_request(load, request);
-    for_each_request(load, await);
+    load_runs(load->fd, load->runs, load->count);
     (void)close(load->fd);
+}
+
+/* Each round gets one level further. The one after the leaves has the large values. */
+void page_load_range(const struct tree *tree, struct scout_range range)
+{
+    struct scout scout = {0};
+    for (unsigned round = 0; round <= tree->depth && (!round || scout.missing.length); round++) {
+        scout_begin(&scout, tree->pager, 2 * range.bytes / PAGE_BYTES);
+        (void)scout_range(tree, range);
+        scout_end(&scout, tree->pager);
+        load_runs(tree->pager->fd, (const struct page_run *)scout.missing.bytes,
+                  scout.missing.length / sizeof(struct page_run));
+    }
+    buffer_free(&scout.missing);
 }

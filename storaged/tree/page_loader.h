@@ -22,3 +22,5 @@ bool page_load_of_next_part(const struct pager *pager, uint64_t *at, uint64_t en
                             struct page_load *ret_load);
 /* Requests all runs at once, and waits for them. Errors are left to the reader of the page. */
 void page_load_run(const struct page_load *load);
+/* Before there is an event loop: the same for all missing pages of a range that has `bytes`. */
+void page_load_range(const struct tree *tree, struct scout_range range);

@@ -201,7 +201,7 @@ test('random_damage', random_damage, suite: ['integration', 'heavy'], timeout: 6
 test('random_damage_nightly', random_damage, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), '200'])
 cold_work = find_program('operation/cold_store.py')
-test('cold_store', cold_work, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), 'Common'])
+test('cold_store', cold_work, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), 'Common', 'Reboot'])
 test('cold_store_all', cold_work, suite: 'nightly', timeout: 1200, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), 'Reads', 'Writes', 'Copies', 'Disk', 'Backlog'])
 test('beyond_memory', find_program('operation/beyond_memory.py'), suite: 'nightly', timeout: 1800, is_parallel: false,

@@ -333,6 +333,33 @@ class Disk(ColdStore):
         self.assertLess(longest, (answered[-1] - began) / 4)
 
 
+class Reboot(unittest.TestCase):
+    def test_log_of_the_memtable(self):
+        """Its blocks lie between large values, which a start has no reason to read."""
+        node = self.enterContext(Node(BUILD, *STABLE_LEADER, history="1MiB"))
+        file, keys = node.data / "store/conure.db", [f"small/{number:04}" for number in range(4000)]
+        for number in range(140):
+            node.put(f"large/{number}", "x" * 1_000_000)
+        node.stop()  # its checkpoint begins the memtable
+        node.start()
+        client = Grpc(node.etcd, timeout=PATIENCE_S)
+        for age in range(10):
+            for at in range(0, len(keys), 100):
+                puts = {key: value_of(key, age) for key in keys[at:at + 100]} | {f"between/{age}/{at}": "x" * 100_000}
+                client.call("Txn", success=[{"request_put": {"key": key.encode(), "value": value.encode()}}
+                                            for key, value in puts.items()])
+        node.stop()
+        evict(file)
+        if cached_pages(file):
+            self.skipTest(f"the file system of {file} cannot evict pages")
+        node.start()
+        faults = major_faults(node.pid("storaged"))
+        print(f"{self.id()}: {faults} faults", flush=True)
+        self.assertLess(faults, 10 * FAULTS_FREE, "the log has over 2,000 pages")
+        found = Grpc(node.etcd, timeout=PATIENCE_S).call("Range", **prefix(b"small/"))
+        self.assertEqual(pairs_of(found.kvs), pairs(keys, 9))
+
+
 class Backlog(unittest.TestCase):
     @staticmethod
     def delete(client, key):
