@@ -12,6 +12,13 @@ READS, BYTES = 3000, 125_000_000  # per second
 # Linux reports freed pages to a hypervisor in passes, 2 s apart. These can stall every sync, which a reboot would not.
 SETTLE_S = 8
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
+NODES = 10_000  # of the simulated cluster, so 1,000 Leases are renewed a second
+RENEWAL_BYTES = 470  # in the log of ConureDB's memtable
+
+
+def renewals(data_bytes: int) -> int:
+    """So many nearly fill the log of the memtable, which is then cut back. A reboot just before is the slowest."""
+    return int(0.9 * min(data_bytes / 8, 256 << 20) / RENEWAL_BYTES)
 
 
 def disk_of(folder: pathlib.Path) -> str:

@@ -32,6 +32,7 @@ type command struct {
 	Nodes         int // of the simulated cluster
 	Connections   int // to each endpoint; 0 means 1
 	Bytes         int // of each value
+	From, To      int // the numbers of the operations that are sent
 	contents
 }
 

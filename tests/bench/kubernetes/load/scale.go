@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	writerPeriod = 10 * time.Millisecond
 	leaseClients = 256
 	leasesEach   = 200
 )
@@ -36,7 +35,12 @@ func init() {
 }
 
 // startWriter sends puts at a fixed rate, and repeats those that fail. A latency counts from when the put was due.
+// It renews the Leases of c.Nodes nodes, or else a few keys once a second.
 func startWriter(c command) (result, error) {
+	keys, period := updatedKeys, time.Second/updatedKeys
+	if c.Nodes > 0 {
+		keys, period = c.Nodes, leases.period/time.Duration(c.Nodes)
+	}
 	client := c.connect()
 	running, stop := context.WithCancel(context.Background())
 	ctx, giveUp := context.WithCancel(context.Background())
@@ -60,9 +64,9 @@ func startWriter(c command) (result, error) {
 	all.Add(1)
 	go func() {
 		defer all.Done()
-		for i, due := 0, time.Now(); pause(running, time.Until(due)) == nil; i, due = i+1, due.Add(writerPeriod) {
+		for i, due := 0, time.Now(); pause(running, time.Until(due)) == nil; i, due = i+1, due.Add(period) {
 			all.Add(1)
-			go write(leases.key(i%updatedKeys), due)
+			go write(leases.key(i%keys), due)
 		}
 	}()
 	stopWriter = func() result {
@@ -70,9 +74,9 @@ func startWriter(c command) (result, error) {
 		stop()
 		defer time.AfterFunc(c.patience(), giveUp).Stop()
 		all.Wait()
-		_, slow := percentile(99, [][]time.Duration{latencies})
+		writes, slow := percentile(99, [][]time.Duration{latencies})
 		_, longest := percentile(100, [][]time.Duration{latencies})
-		return result{"p99_ms": slow, "max_ms": longest, "failed_writes": failures.Load()}
+		return result{"writes": writes, "p99_ms": slow, "max_ms": longest, "failed_writes": failures.Load()}
 	}
 	return result{}, nil
 }
