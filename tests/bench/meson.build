@@ -17,4 +17,6 @@ alias_target('benchmarks', bench_versions, bench_load, bench_responder) # CI com
 
 test('bench_kubernetes', find_program('kubernetes/test.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('bench_life', find_program('kubernetes/test_life.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
+  args: [meson.project_build_root()], env: python_path)
 test('bench_page', find_program('kubernetes/test_page.py'), suite: 'unit', env: python_path)

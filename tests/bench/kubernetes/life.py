@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any, Generator, Iterator
+from typing import Any, Generator
 
 import cold
 import life_table
@@ -71,12 +71,17 @@ class Life(scale.Life):
     def check_keys(self, node: Node) -> None:
         expect(node.status()["keys"], self.state["objects"] + cold.NODES, f"keys of {node.name}")
 
+    def write(self) -> int:
+        """Returns the revision."""
+        written = self.node.v3("kv/put", key=b"/registry/leases/kube-node-lease/00000000", value=b"renewed")
+        return int(written["header"]["revision"])
+
     def compact_to_previous(self) -> None:
         """To the revision of the previous call. Two calls leave no history."""
-        if self.revision:
-            self.node.v3("kv/compaction", revision=self.revision)
-        written = self.node.v3("kv/put", key=b"/registry/leases/kube-node-lease/00000000", value=b"compacted")
-        self.revision, self.compacted = int(written["header"]["revision"]), time.monotonic()
+        previous, self.revision = self.revision, 0  # a repeated compaction would be refused
+        if previous:
+            self.node.v3("kv/compaction", revision=previous)
+        self.revision, self.compacted = self.write(), time.monotonic()
 
     def in_parts(self, do: str, count: int) -> Step:
         """A compaction follows each part, so that the history has the same share of a store of any size."""
@@ -102,12 +107,13 @@ class Life(scale.Life):
         tool = Process(name, self.options.build / words[0], *words[1:], folder=self.folder, prefix=prefix)
         tool.log.unlink(missing_ok=True)
         with contextlib.closing(tool.spawn(**options)):
-            while not (ended := os.wait4(tool.child.pid, os.WNOHANG))[0]:
+            child: Any = tool.child
+            while not (ended := os.wait4(child.pid, os.WNOHANG))[0]:
                 yield {}
                 time.sleep(0.05)
-            tool.child.returncode = os.waitstatus_to_exitcode(ended[1])
+            child.returncode = os.waitstatus_to_exitcode(ended[1])
         self.meter.add_tool(name, ended[0], ended[2])
-        expect(tool.child.returncode, 0, f"{tool.output()[-500:]}\nexit code")
+        expect(child.returncode, 0, f"{tool.output()[-500:]}\nexit code")
         return tool.output()
 
     def shell(self, *words: str, **options: Any) -> Generator[Figures, None, str]:
@@ -166,8 +172,7 @@ class Life(scale.Life):
         self.start_meter()
         yield from self.boot()
         yield {"ready_s": self.meter.figures()["seconds"]}
-        self.revision = 0
-        yield from until(lambda: self.compact_to_previous() is None)  # the first write
+        yield from until(self.write)
         self.check_keys(self.node)
 
     def serve(self) -> Step:
@@ -239,7 +244,7 @@ class Life(scale.Life):
         expect("No key is lost or uncertain" in output, True, output)
 
     def restore(self) -> Step:
-        """The store makes room for it, unless it is to be kept."""
+        """The store is deleted first, unless it is to be kept."""
         expect(bool(self.state.get("saved_objects")), True, "there is a backup")
         self.node.stop()
         if not self.options.store:
@@ -306,7 +311,7 @@ def file_mb(data: pathlib.Path) -> float:
     return path.stat().st_size / 1e6 if path.exists() else 0
 
 
-def rows(options: argparse.Namespace) -> Iterator[Figures]:
+def rows(options: argparse.Namespace) -> Generator[Figures, None, None]:
     with contextlib.ExitStack() as stack:
         temporary = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="life-", dir=options.into)))
         folder = options.store or temporary / "store"

@@ -14,7 +14,7 @@ import shutil
 import sys
 import tempfile
 import time
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Generator, Iterator
 
 import processes
 from support.lib.cluster import HOSTS, Cluster
@@ -29,7 +29,7 @@ ETCD_FLAGS = ["--quota-backend-bytes=68719476736", "--backend-bbolt-freelist-typ
 # etcd keeps its log in memory. Both are kubeadm's 10,000 writes, because objects arrive in transactions of 50.
 ETCD_FILLING, ETCD_SERVING = "--snapshot-count=200", "--snapshot-count=10000"
 
-Step = Iterator[Figures]  # yields while it waits, so that the caller can take samples and end it
+Step = Generator[Figures, None, None]  # yields while it waits, so that the caller can take samples and end it
 
 
 def files(folder: pathlib.Path) -> list[pathlib.Path]:
