@@ -12,6 +12,7 @@ READS, BYTES = 3000, 125_000_000  # per second
 # Linux reports freed pages to a hypervisor in passes, 2 s apart. These can stall every sync, which a reboot would not.
 SETTLE_S = 8
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
+OBJECT_BYTES = 5000
 NODES = 10_000  # of the simulated cluster, so 1,000 Leases are renewed a second
 RENEWAL_BYTES = 470  # in the log of ConureDB's memtable
 

@@ -80,7 +80,7 @@ def errors(row: Row) -> Iterator[str]:
             yield f"{row['setup']}, {row['workload']}: {store} has failed: {figures['error']}"
 
 
-def departures(options: dict[str, Any]) -> Iterator[str]:
+def departures(options: dict[str, Any], is_partial: bool = False) -> Iterator[str]:
     """Why a run with these options is not the one that the page describes."""
     for name, least in LEAST.items():
         if options[name] < least:
@@ -88,7 +88,7 @@ def departures(options: dict[str, Any]) -> Iterator[str]:
     for name in UNCHANGED:
         if options[name]:
             yield f"--{name.replace('_', '-')} changes the setups"
-    if sorted(options["setups"]) != sorted(PUBLISHED):
+    if {*options["setups"], *PUBLISHED * is_partial} != {*PUBLISHED}:
         yield f"--setups is not {' '.join(PUBLISHED)}"
     if not {"conure", "etcd"} <= set(options["stores"]):
         yield "--stores lacks conure or etcd"
@@ -96,11 +96,23 @@ def departures(options: dict[str, Any]) -> Iterator[str]:
 
 def objections(run: Run) -> Iterator[str]:
     """Why the run may not be published."""
-    yield from departures(run["about"]["options"])
-    if "minutes" not in run["about"]:
-        yield "the run has not ended"
+    first = run["about"]
+    for about in first, *first.get("later", {}).values():
+        yield from departures(about["options"], about is not first)
+        if any(about["options"][name] != first["options"][name] for name in LEAST):
+            yield "the rounds or durations differ from those of the published run"
+        if "minutes" not in about:
+            yield "the run has not ended"
     for row in run["rows"]:
         yield from errors(row)
+
+
+def merge(published: Run, partial: Run) -> Run:
+    """Replaces the rows of some setups. "later" describes the run of each of these."""
+    setups = partial["about"]["options"]["setups"]
+    later = published["about"].get("later", {}) | dict.fromkeys(setups, partial["about"])
+    return {"about": published["about"] | {"later": later},
+            "rows": [row for row in published["rows"] if row["setup"] not in setups] + partial["rows"]}
 
 
 def save(run: Run, path: pathlib.Path) -> None:

@@ -153,11 +153,17 @@ def summary(run: Run) -> str:
             + "\n".join(verdict(run, machine) for machine in method.IMITATED))
 
 
+def versions(about: Row) -> str:
+    return f"ConureDB {about['conure']} and etcd {about['etcd']}, on {about['machine']}.\n"
+
+
 def parts(run: Run) -> dict[str, dict[str, str]]:
     """The text for each marker of each file."""
     about, options, lost = run["about"], run["about"]["options"], list(losses(run))
+    later = "".join(f"The setup `{setup}` has its own run: {versions(its)}"
+                    for setup, its in about.get("later", {}).items())
     return {README: {"summary": summary(run)}, PAGE: {
-        "run": f"ConureDB {about['conure']} and etcd {about['etcd']}, on {about['machine']}.\n"
+        "run": f"{versions(about)}{later}"
                f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s; for large "
                f"machines, {options['large_rounds']} of {options['large_seconds']:g} s. The reboot has "
                f"{options['cold_rounds']}. `{DATA}` has every round.",

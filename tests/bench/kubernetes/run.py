@@ -202,8 +202,11 @@ class Benchmark:
             stores = []
             for name in self.databases:
                 stores.append(store := stack.enter_context(self.running(name, setup, *FILLING.get(name, []))))
-                if error := self.client.run(store, "scatter", objects=setup["objects"]).get("error"):
-                    raise RuntimeError(f"filling {name}: {error}")
+                sizes = {"objects": setup["objects"], "nodes": cold.NODES,
+                         "to": cold.renewals(setup["objects"] * cold.OBJECT_BYTES)}
+                for do in "scatter", "renew", "compact":  # each start replays the renewals from the memtable's log
+                    if error := self.client.run(store, do, **sizes).get("error"):
+                        raise RuntimeError(f"filling {name}: {error}")
                 self.client.close()
                 node, = store.nodes
                 node.stop()
@@ -293,6 +296,7 @@ def parse() -> argparse.Namespace:
     add("--etcd", type=path, help="the program (that of Debian unstable, unpacked into BUILD/installed)")
     add("--previous", type=path, metavar="BUILD", help="another build, which also takes turns in the warm setups")
     add("--publish", action="store_true", help="write the performance page, its chart and the README's figures")
+    add("--partial", action="store_true", help="with --publish: keep the published rows of all other setups")
     add("--results", type=path, metavar="FILE", help="measure nothing, and use this earlier run")
     add("--stores", nargs="+", choices=("conure", "etcd", "ceiling"), default=["conure", "etcd"])
     add("--setups", nargs="+", choices=method.SETUPS, default=method.PUBLISHED)
@@ -322,7 +326,7 @@ def parse() -> argparse.Namespace:
         parser.error("--objects must be at least 10")
     if {"cold", "files", "large"} & set(options.setups) and options.nodes == 3:
         parser.error("the setups cold, files and large have one node: choose other --setups")
-    if options.publish and (departures := list(method.departures(vars(options)))):
+    if options.publish and (departures := list(method.departures(vars(options), options.partial))):
         parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options
 
@@ -375,6 +379,8 @@ def main() -> int:
     if page.rows_of(run, "large") and not problems and {*page.STORES} <= {*run["about"]["options"]["stores"]}:
         print("", *(text.replace("<br>", " ") for text in page.large_tables(run).values()), sep="\n\n")
     if options.publish:
+        if options.partial:
+            run = method.merge(json.loads((ROOT / page.DATA).read_text()), run)
         problems = page.publish(run, ROOT)
         print("\nThe page is unchanged:" if problems else f"\nWrote {page.PAGE} {page.CHART} {page.README} {page.DATA}")
     for problem in problems:

@@ -164,6 +164,20 @@ class Writer(unittest.TestCase):
             self.assertEqual(len(page.publish(run, self.root)), 1, run["about"])
             self.assertEqual(self.files(), before)
 
+    def test_partial_run(self):
+        def merged(**options):
+            about = made_up()["about"] | {"conure": "1.1"}
+            about["options"] |= {"setups": ["cold"]} | options
+            rows = [row("cold", phase, [777] * 5) for phase in ("cold", "warm")]
+            return method.merge(self.made_up, {"about": about, "rows": rows})
+        for options in {"cold_rounds": 2}, {"cold_rounds": 4}, {"objects": 100}, {"setups": ["mixed"]}:
+            self.assertTrue(page.publish(merged(**options), self.root), options)
+        self.assertEqual(page.publish(merged(), self.root), [])
+        for text in ("ConureDB 1.0 and etcd 3.5, on 2 cores.\nThe setup `cold` has its own run: ConureDB 1.1 and",
+                     "| cold: objects listed per second | 777 ", "| get | 300<br>"):
+            self.assertIn(text, self.files()[page.PAGE])
+        self.assertEqual(len(json.loads(self.files()[page.DATA])["rows"]), len(self.made_up["rows"]))
+
     def test_manual_shows_the_published_run(self):
         run = json.loads((ROOT / page.DATA).read_text())
         self.assertEqual([*method.objections(run)], [])
