@@ -37,6 +37,7 @@ OBJECT_BYTES = 11 << 10  # the mean
 PARTS, ATTEMPTS = 20, 5  # of the load and of the deletes, and for each part
 COMPACTION_S = 300  # as Kubernetes' API server
 QUIET_CHECKPOINTS = 4  # a file is truncated three checkpoints after its last pages were freed
+FREED_MB = 24  # at most, by the writer in the last checkpoints
 STUCK_S, STUCK_READS = 120, 10_000  # a file that does not shrink for so long, with fewer reads, never will
 
 
@@ -222,7 +223,8 @@ class Life(scale.Life):
         since = reads = changed = 0.0
         while True:
             status = wait_for("the status", lambda: self.node.v3("maintenance/status") | self.node.figures())
-            size, used = int(status["dbSize"]), int(status["dbSizeInUse"])
+            size, used = file_mb(self.node.data), int(status["dbSizeInUse"]) / 1e6
+            free = int(status["dbSize"]) / 1e6 - used  # without the reserve at the end of the file
             checkpoints, now = status["conure_store_checkpoints_total"], self.meter.figures()
             if size < least_size or used < least_used * 0.99:
                 least_size, least_used, changed = min(size, least_size), min(used, least_used), checkpoints
@@ -230,8 +232,8 @@ class Life(scale.Life):
                 yield now
             elif now["reads"] > reads + STUCK_READS:
                 since, reads = now["seconds"], now["reads"]
-            yield {"used_mb": used / 1e6}
-            if checkpoints >= changed + QUIET_CHECKPOINTS and size < 1.25 * used + (64 << 20):
+            yield {"used_mb": used, "free_mb": free}
+            if checkpoints >= changed + QUIET_CHECKPOINTS and free < used / 4 + FREED_MB:
                 break
             if now["seconds"] > since + STUCK_S:
                 raise RuntimeError("the file has stopped shrinking, although more than a fifth of it is free")
