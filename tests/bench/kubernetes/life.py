@@ -219,15 +219,15 @@ class Life(scale.Life):
         self.compact_to_previous()
         self.compact_to_previous()
         yield self.meter.figures()
-        least_size = least_used = math.inf
+        least = [math.inf] * 3
         since = reads = changed = 0.0
         while True:
             status = wait_for("the status", lambda: self.node.v3("maintenance/status") | self.node.figures())
-            size, used = file_mb(self.node.data), int(status["dbSizeInUse"]) / 1e6
-            free = int(status["dbSize"]) / 1e6 - used  # without the reserve at the end of the file
+            pages, used = (int(status[name]) / 1e6 for name in ("dbSize", "dbSizeInUse"))
+            sizes, free = (used, pages, file_mb(self.node.data)), pages - used  # they fall in this order
             checkpoints, now = status["conure_store_checkpoints_total"], self.meter.figures()
-            if size < least_size or used < least_used * 0.99:
-                least_size, least_used, changed = min(size, least_size), min(used, least_used), checkpoints
+            if any(size < 0.99 * before for size, before in zip(sizes, least)):
+                least, changed = [*map(min, sizes, least)], checkpoints
                 since, reads = now["seconds"], now["reads"]
                 yield now
             elif now["reads"] > reads + STUCK_READS:
