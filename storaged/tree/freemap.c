@@ -8,6 +8,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+static const unsigned span_bits[FREEMAP_LEVELS] = {9, 16};
+/* A freed page can complete a run that begins so far before it. Longer runs are rare, and a
+ * search for them notes nothing. */
+#define NOTED_PAGES_MAX 512u
+
 static bool bit_get(const uint8_t *bits, uint64_t at)
 {
     return bits[at / 8] >> (at % 8) & 1;
@@ -28,14 +33,21 @@ void freemap_free(struct freemap *map)
     free(map->unused);
     free(map->reusable);
     free(map->pending);
+    for (unsigned level = 0; level < FREEMAP_LEVELS; level++)
+        free(map->missing[level]);
     *map = (struct freemap){0};
 }
 
-static uint8_t *bits_grow(uint8_t *bits, size_t old_bytes, size_t bytes)
+static void *array_grow(void *array, size_t old_bytes, size_t bytes)
 {
-    uint8_t *grown = memory_resize(bits, bytes);
+    uint8_t *grown = memory_resize(array, bytes);
     memset(grown + old_bytes, 0, bytes - old_bytes);
     return grown;
+}
+
+static size_t missing_bytes(uint64_t pages, unsigned level)
+{
+    return pages ? (((pages - 1) >> span_bits[level]) + 1) * sizeof(uint16_t) : 0;
 }
 
 void freemap_grow(struct freemap *map, uint64_t pages)
@@ -46,8 +58,12 @@ void freemap_grow(struct freemap *map, uint64_t pages)
         while (capacity < pages)
             capacity *= 2;
         size_t old_bytes = freemap_bytes(map->pages_capacity), bytes = freemap_bytes(capacity);
-        map->unused = bits_grow(map->unused, old_bytes, bytes);
-        map->reusable = bits_grow(map->reusable, old_bytes, bytes);
+        map->unused = array_grow(map->unused, old_bytes, bytes);
+        map->reusable = array_grow(map->reusable, old_bytes, bytes);
+        for (unsigned level = 0; level < FREEMAP_LEVELS; level++)
+            map->missing[level] =
+                array_grow(map->missing[level], missing_bytes(map->pages_capacity, level),
+                           missing_bytes(capacity, level));
         map->pages_capacity = capacity;
     }
     map->pages = pages;
@@ -69,6 +85,21 @@ static void set_reusable(struct freemap *map, uint64_t number, uint32_t pages)
         bit_set(map->reusable, number + i);
     }
     map->reusable_count += pages;
+}
+
+/* Lets searches find the runs that have a page in [from, until). */
+static void forget_missing(struct freemap *map, uint64_t from, uint64_t until)
+{
+    uint64_t first = from - MIN(from, NOTED_PAGES_MAX - 1);
+    for (unsigned level = 0; level < FREEMAP_LEVELS && from < until; level++)
+        for (uint64_t span = first >> span_bits[level]; span << span_bits[level] < until; span++)
+            map->missing[level][span] = 0;
+}
+
+void freemap_make_reusable(struct freemap *map, uint64_t number, uint32_t pages)
+{
+    set_reusable(map, number, pages);
+    forget_missing(map, number, number + pages);
 }
 
 /* Returns the first run of `pages` reusable pages in [from, until), or 0. Reads 64 bits at a time;
@@ -93,62 +124,55 @@ static uint64_t freemap_find(const struct freemap *map, uint64_t from, uint64_t 
     return 0;
 }
 
-void freemap_make_reusable(struct freemap *map, uint64_t number, uint32_t pages)
+/* The same for a run that begins in [from, until), with the spans of so many levels. */
+static uint64_t find_in_spans(struct freemap *map, unsigned levels, uint64_t from, uint64_t until,
+                              uint32_t pages)
 {
-    uint32_t missing = map->missing_run;
-    set_reusable(map, number, pages);
-    if (!missing)
-        return;
-    uint64_t end = number + pages; /* its neighbours may make it long enough */
-    uint64_t from = freemap_find(map, number - MIN(number, missing - 1),
-                                 MIN(end + missing - 1, map->pages), missing);
-    if (!from)
-        return;
-    map->freed_from = map->freed_until ? MIN(map->freed_from, from) : from;
-    map->freed_until = MAX(map->freed_until, end);
+    if (!levels)
+        return freemap_find(map, from, MIN(until + pages - 1, map->pages), pages);
+    unsigned bits = span_bits[levels - 1];
+    for (uint64_t span = from >> bits; span << bits < until; span++) {
+        uint16_t *missing = &map->missing[levels - 1][span];
+        if (*missing && *missing <= pages)
+            continue;
+        uint64_t begin = span << bits, end = MIN((span + 1) << bits, until);
+        uint64_t number = find_in_spans(map, levels - 1, MAX(from, begin), end, pages);
+        if (number)
+            return number;
+        if (from <= begin)
+            *missing = (uint16_t)pages;
+    }
+    return 0;
+}
+
+static uint64_t find_from(struct freemap *map, uint64_t from, uint32_t pages)
+{
+    return find_in_spans(map, pages <= NOTED_PAGES_MAX ? FREEMAP_LEVELS : 0, from, map->pages,
+                         pages);
+}
+
+/* From now on, runs may also take the rest of a new cluster. */
+static void prefer_clusters(struct freemap *map)
+{
+    map->hint = map->run_hint = 0;
+    map->takes_clusters = true;
+    for (unsigned i = 0; i < 2; i++)
+        forget_missing(map, map->clusters[i].next, map->clusters[i].end);
 }
 
 void freemap_prefer_front(struct freemap *map)
 {
-    map->hint = map->run_hint = 0;
-    map->missing_run = 0;
+    prefer_clusters(map);
     map->takes_clusters = false;
     map->clusters[0] = map->clusters[1] = (struct freemap_cluster){0};
 }
 
-static void prefer_clusters(struct freemap *map)
-{
-    map->hint = map->run_hint = 0;
-    map->missing_run = 0;
-    map->takes_clusters = true;
-}
-
-static uint64_t find_around(const struct freemap *map, uint64_t hint, uint32_t pages)
+static uint64_t find_around(struct freemap *map, uint64_t hint, uint32_t pages)
 {
     if (map->reusable_count < pages)
         return 0;
-    uint64_t number = freemap_find(map, hint, map->pages, pages);
-    return number || !hint ? number : freemap_find(map, 0, map->pages, pages);
-}
-
-/* The search for a run that does not exist reads the complete bitmap. Until the next commit, later
- * ones read only the part in which runs were freed; otherwise, filling a file takes quadratic time. */
-static uint64_t find_run(struct freemap *map, uint32_t pages)
-{
-    bool is_missing = map->missing_run && pages >= map->missing_run;
-    if (is_missing && !map->freed_until)
-        return 0;
-    uint64_t until = MIN(map->freed_until + pages, map->pages);
-    uint64_t number = is_missing ? freemap_find(map, map->freed_from, until, pages)
-                                 : find_around(map, map->run_hint, pages);
-    if (!number) {
-        map->missing_run = pages;
-        map->freed_until = 0;
-    } else if (pages == map->missing_run) {
-        map->freed_from = number + pages;
-        map->freed_until = map->freed_from < map->freed_until ? map->freed_until : 0;
-    }
-    return number;
+    uint64_t number = find_from(map, hint, pages);
+    return number || !hint ? number : find_from(map, 0, pages);
 }
 
 /* Returns the first page of a new cluster at the end of the file. */
@@ -166,7 +190,7 @@ static uint64_t find_cluster(struct freemap *map)
 {
     if (!map->takes_clusters || !map->may_grow)
         return 0;
-    uint64_t number = freemap_find(map, map->hint, map->pages, FREEMAP_CLUSTER_PAGES);
+    uint64_t number = find_from(map, map->hint, FREEMAP_CLUSTER_PAGES);
     if (!number && map->reusable_count < map->pages / FREEMAP_SCATTERED_SHARE)
         number = grow_by_cluster(map);
     map->takes_clusters = number > 0;
@@ -193,7 +217,7 @@ static uint64_t find_page(struct freemap *map)
 
 uint64_t freemap_allocate(struct freemap *map, uint32_t pages)
 {
-    uint64_t number = pages == 1 ? find_page(map) : find_run(map, pages);
+    uint64_t number = pages == 1 ? find_page(map) : find_around(map, map->run_hint, pages);
     if (!number)
         return 0;
     for (uint32_t i = 0; i < pages; i++) {

@@ -17,6 +17,10 @@
  * own: otherwise, some of them would remain everywhere, and each commit would be more scattered than
  * the last one.
  *
+ * A large file has many free runs that are too short. A search that passed them again and again
+ * would make filling or shrinking the file take quadratic time. So it notes in which *spans* of the
+ * file it has failed, and later searches skip those until a page is freed there.
+ *
  * A commit writes the complete bitmap: 32 KiB for a file of 1 GiB, of which it writes 64 MiB. The
  * file is truncated if the pages at its end are reusable (freemap_trim); compact.h moves the pages
  * that prevent this. */
@@ -30,6 +34,7 @@
 #define FREEMAP_CLUSTER_PAGES 8u
 /* If no cluster is free, the file grows while fewer than 1/8 of its pages are free. */
 #define FREEMAP_SCATTERED_SHARE 8u
+#define FREEMAP_LEVELS 2u /* of spans, which have 2 MiB and 256 MiB */
 
 struct freemap_cluster {
     uint64_t next, end;
@@ -50,10 +55,8 @@ struct freemap {
     /* The same for the time between the two commits before: these pages were not needed. */
     uint64_t spare_count;
     uint64_t hint, run_hint; /* where the next search begins: for one page, for several pages */
-    /* A search for so many pages found nothing; 0: none failed. Runs that were freed since then begin
-     * in [freed_from, freed_until). */
-    uint32_t missing_run;
-    uint64_t freed_from, freed_until;
+    /* For each span: no reusable run of so many pages begins there; 0: not known. */
+    uint16_t *missing[FREEMAP_LEVELS];
     bool takes_clusters;
     struct freemap_cluster clusters[2]; /* from which single pages are taken, by `lives_long` */
     /* Set by the pager. */

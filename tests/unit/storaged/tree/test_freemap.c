@@ -157,7 +157,12 @@ START_TEST(test_freemap_takes_scattered_pages_if_there_are_many)
 }
 END_TEST
 
-/* A run is freed without the map's knowledge, so only a search of the whole bitmap finds it. */
+/* Only a search that reads this part of the bitmap finds the run. */
+static void free_secretly(struct freemap *map, uint64_t number)
+{
+    map->unused[number / 8] = map->reusable[number / 8] = 3;
+}
+
 START_TEST(test_freemap_searches_for_a_missing_run_only_if_there_may_be_one)
 {
     struct freemap map = {.may_grow = true};
@@ -165,7 +170,7 @@ START_TEST(test_freemap_searches_for_a_missing_run_only_if_there_may_be_one)
     free_pages(&map, 20, 40, 2);
     commit(&map, 1);
     ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
-    map.unused[100] = map.reusable[100] = 3;
+    free_secretly(&map, 800);
     ck_assert_uint_eq(freemap_allocate(&map, 1), 4000); /* a new cluster */
     ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
     map.may_grow = false;
@@ -178,22 +183,47 @@ START_TEST(test_freemap_searches_for_a_missing_run_only_if_there_may_be_one)
     ck_assert_uint_eq(freemap_allocate(&map, 2), 3000);
     ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
     commit(&map, 2);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 4001);
+    free_pages(&map, 900, 901, 1);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 4003);
+    commit(&map, 3);
     ck_assert_uint_eq(freemap_allocate(&map, 2), 800);
     freemap_free(&map);
 }
 END_TEST
 
-/* On a full disk, the file cannot grow instead. */
-START_TEST(test_freemap_misses_no_run)
+/* Each step of a compaction begins at the front, where only short runs are left. */
+START_TEST(test_freemap_passes_short_runs_only_once)
 {
     struct freemap map = {0};
+    freemap_grow(&map, 300000);
+    free_pages(&map, 100, 200000, 16);
+    free_pages(&map, 200000, 300000, 1);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 200000);
+    free_secretly(&map, 8000);
+    free_secretly(&map, 199000);
+    for (unsigned step = 1; step < 10; step++) {
+        commit(&map, step);
+        freemap_prefer_front(&map);
+        ck_assert_uint_eq(freemap_allocate(&map, 2), 200000 + 2 * step);
+    }
+    freemap_free(&map);
+}
+END_TEST
+
+/* On a full disk, the file cannot grow instead. The runs cross the ends of spans of both levels. */
+START_TEST(test_freemap_misses_no_run)
+{
+    enum { FIRST = 64000, END = 67000 };
+    static const uint32_t longest[] = {6, 6, 40, 700};
+    struct freemap map = {0};
     unsigned seed = 1;
-    freemap_grow(&map, 600);
-    for (unsigned i = 0; i < 20000; i++) {
-        uint32_t pages = 1 + (uint32_t)rand_r(&seed) % 6;
-        uint64_t at = 2 + (uint64_t)rand_r(&seed) % 598;
+    freemap_grow(&map, END);
+    for (unsigned i = 0; i < 40000; i++) {
+        uint32_t pages = 1 + (uint32_t)rand_r(&seed) % longest[i / 10000];
+        uint64_t at = FIRST + (uint64_t)rand_r(&seed) % (END - FIRST);
         if (rand_r(&seed) % 3) {
-            for (uint64_t end = at + pages; at < end && at < 600; at++)
+            for (uint64_t end = at + pages; at < end && at < END; at++)
                 free_pages(&map, at, at + !freemap_is_unused(&map, at), 1);
             continue;
         }
@@ -245,5 +275,5 @@ UNIT_MAIN("freemap", test_freemap_misses_no_run, test_freemap_counts_only_pages_
           test_freemap_released_page_is_reused_after_the_next_commit,
           test_freemap_released_in_steps_of_bounded_size,
           test_freemap_searches_for_a_missing_run_only_if_there_may_be_one,
-          test_freemap_trim_ends_after_the_last_used_page,
+          test_freemap_passes_short_runs_only_once, test_freemap_trim_ends_after_the_last_used_page,
           test_freemap_load_keeps_the_pages_of_the_previous_commit)
