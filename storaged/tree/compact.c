@@ -188,19 +188,6 @@ void compact_retry(struct compact *compact)
     compact->pages_before = compact->next_build = 0;
 }
 
-/* Returns the key, in `buffer`, that is so many leaves after `key`. Empty: a leaf is missing, or the
- * tree ends before. */
-static struct bytes key_after_leaves(struct tree tree, struct bytes key, unsigned leaves,
-                                     uint8_t *buffer)
-{
-    struct tree_path path;
-    for (; leaves > 0; leaves--, key.bytes = buffer)
-        if (!tree.root.number || tree_search(&tree, key, &path) ||
-            path_next_leaf(&tree, &path, buffer, &key.length))
-            return (struct bytes){NULL, 0};
-    return key;
-}
-
 void compact_scout(const struct compact *compact, const struct tree trees[TREES_COUNT],
                    unsigned leaves_max)
 {
@@ -209,16 +196,13 @@ void compact_scout(const struct compact *compact, const struct tree trees[TREES_
     struct scout_range next = {.from = {compact->key, is_active ? compact->key_bytes : 0},
                                .direction = FORWARD,
                                .records = UINT64_MAX,
+                               .leaves = leaves_max,
                                .bytes = (leaves_max + 2 * COMPACT_STEP_PAGES_SOFT) *
                                         (uint64_t)PAGE_BYTES,
                                .values_from = is_active ? compact->below : compact_goal(pager)};
     if (!is_active && (!next.values_from || pager_build(pager) < compact->next_build))
         return;
-    /* If no values move, `bytes` alone would cover the leaves of many steps. */
-    const struct tree *tree = &trees[is_active ? compact->tree : TREE_KEYS];
-    uint8_t until[LIMIT_STORED_KEY_BYTES_MAX];
-    next.until = key_after_leaves(*tree, next.from, leaves_max, until);
-    scout_range(tree, next);
+    scout_range(&trees[is_active ? compact->tree : TREE_KEYS], next);
 }
 
 int compact_step(struct compact *compact, struct tree trees[TREES_COUNT], unsigned leaves_max)

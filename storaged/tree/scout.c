@@ -94,6 +94,13 @@ static void spend(struct scout_range *range, uint64_t records, uint64_t bytes)
     range->bytes -= MIN(bytes, range->bytes);
 }
 
+static void spend_leaves(struct scout_range *range, uint64_t leaves)
+{
+    if (range->leaves && leaves >= range->leaves)
+        range->records = 0;
+    range->leaves -= MIN(leaves, range->leaves);
+}
+
 static bool is_beyond(const struct scout_range *range, struct bytes key)
 {
     int order = range->until.length ? node_compare(key, range->until) : 0;
@@ -200,10 +207,12 @@ static bool scout_page(const struct tree *tree, struct page_ref ref, unsigned le
                             ? MISSING_PAGE_FOLDERS * MAX(range->folder_records, 1)
                             : MISSING_PAGE_RECORDS),
               leaves * PAGE_BYTES / 2);
+        spend_leaves(range, leaves);
         return false;
     }
     if (is_leaf) {
         scout_leaf(tree->pager, page, range);
+        spend_leaves(range, 1);
         return true;
     }
     unsigned count = node_count(page);

@@ -44,6 +44,7 @@ struct scout_range {
     struct bytes from, until; /* in this direction; empty: from the edge, or to the other edge */
     enum direction direction;
     uint64_t records; /* at most */
+    uint64_t leaves;  /* the same; 0: any number */
     /* With this, large values are needed too, until they and the leaves have this size. */
     uint64_t bytes;
     uint64_t values_from; /* only the values from this page number on */
