@@ -19,7 +19,7 @@ struct walk {
     cursor_visit_fn *fn;
     void *context;
     const char *label; /* of the progress line */
-    uint8_t *reached;  /* a bit for each page; may be NULL */
+    uint8_t *reached;  /* a bit for each page; NULL after the survey */
 };
 
 static struct orphan *orphan_at(const struct commit *commit, size_t i)
@@ -49,6 +49,24 @@ static int lose(struct walk *walk, int code, struct span span)
     return 0;
 }
 
+/* The survey leaves most values to the copy. It reads those of system records, and those that have
+ * failed in the newest commit, which the previous one usually shares. */
+static bool must_read(const struct walk *walk, const uint8_t *at, struct tree_record *ret_record)
+{
+    record_decode(at, ret_record);
+    return ret_record->is_overflow && (!walk->reached || walk->tree == TREE_SYSTEM ||
+                                       ranges_intersect(&walk->commit->newest->lost[walk->tree],
+                                                        span_of_key(ret_record->key)));
+}
+
+/* Whether the survey has included the record in `records`. */
+static bool is_counted(const struct walk *walk, struct bytes key)
+{
+    return !walk->reached && walk->tree == TREE_KEYS &&
+           !ranges_intersect(&walk->commit->lost[TREE_KEYS], span_of_key(key)) &&
+           !ranges_intersect(&walk->commit->orphaned, span_of_key(key));
+}
+
 static int walk_leaf(struct walk *walk, struct page_ref ref, struct span span)
 {
     struct page_reader *reader = walk->commit->reader;
@@ -57,13 +75,20 @@ static int walk_leaf(struct walk *walk, struct page_ref ref, struct span span)
     if (code)
         return lose(walk, code, span);
     memcpy(page, reader->run.bytes, PAGE_BYTES);
+    struct tree_record record;
+    for (unsigned slot = 0; slot < node_count(page); slot++)
+        if (must_read(walk, node_record(page, slot), &record))
+            page_reader_expect(reader, record_run(node_record(page, slot)).number,
+                               record_run_pages(&record));
     for (unsigned slot = 0; !code && slot < node_count(page); slot++) {
-        struct tree_record record;
-        code = page_reader_record(reader, node_record(page, slot), &record);
+        if (must_read(walk, node_record(page, slot), &record))
+            code = page_reader_record(reader, node_record(page, slot), &record);
         if (record.is_overflow)
             mark(walk, record_run(node_record(page, slot)).number, record_run_pages(&record));
         if (!span_contains(span, record.key))
             return 0; /* an outdated orphan */
+        if (code == -EBADMSG && is_counted(walk, record.key))
+            walk->commit->records--;
         code = code ? lose(walk, code, span_of_key(record.key)) : walk->fn(walk->context, &record);
     }
     return code;
@@ -93,6 +118,8 @@ static int walk_node(struct walk *walk, struct page_ref ref, unsigned levels, st
     if (code)
         return lose(walk, code, span);
     memcpy(page, walk->commit->reader->run.bytes, PAGE_BYTES);
+    for (unsigned slot = 0; slot < node_count(page); slot++)
+        page_reader_expect(walk->commit->reader, branch_child(page, slot).number, 1);
     for (unsigned slot = 0; !code && slot < node_count(page); slot++) {
         struct span part = {slot ? node_key(page, slot) : span.start,
                             slot + 1 < node_count(page) ? node_key(page, slot + 1) : span.end};
@@ -217,6 +244,9 @@ static int count_record(void *context, const struct tree_record *record)
 
 int commit_survey(struct commit *commit, const char *label)
 {
+    if (commit->is_surveyed)
+        return 0;
+    commit->is_surveyed = true;
     uint8_t *reached = memory_new_zeroed(1, commit->meta.pages / 8 + 8);
     struct walk walk = {
         .commit = commit, .fn = count_record, .context = &walk, .reached = reached, .label = label};

@@ -11,12 +11,14 @@
 #include "storaged/tree/cursor.h"
 #include "storaged/tree/page_reader.h"
 
-/* The caller sets the first two members, and the rest to zero. */
+/* The caller sets the first three members, and the rest to zero. */
 struct commit {
     struct page_reader *reader;
+    const struct commit *newest;
     struct meta meta; /* zeros: the empty store before the first entry */
 
-    /* From commit_survey. */
+    /* From commit_survey. commit_walk adds the damage that it finds. */
+    bool is_surveyed;
     struct ranges lost[TREES_COUNT];
     struct ranges orphaned; /* the keys below damaged branches; they are not in `lost` */
     uint64_t records;       /* that its trees reach, without the history */
@@ -25,7 +27,8 @@ struct commit {
     struct buffer orphans;
 };
 
-/* `label` follows the numbers in the progress line. */
+/* Reads the trees, but few of their large values. A second call does nothing. `label` follows the
+ * numbers in the progress line. */
 int commit_survey(struct commit *commit, const char *label);
 /* Whether it has all keys and system records. */
 bool commit_is_intact(const struct commit *commit);

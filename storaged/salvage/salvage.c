@@ -16,6 +16,7 @@
 
 #define COMMITS (PAGE_METAS + 1)
 #define SHOWN_LINES 30u
+#define SYSTEM_PATH DATADIR_TREE_PATH ".system"
 
 struct salvage {
     FILE *entries;
@@ -24,9 +25,10 @@ struct salvage {
     struct entries_reach reach; /* from the newest commit */
     bool keeps_history;
     struct bulk *bulk;
-    unsigned copies;  /* that were begun */
-    uint64_t blocks;  /* of the memtable, in the copy */
-    bool is_verified; /* the copy has the state hash of the commit */
+    struct cursor recent; /* the next record of the memtable */
+    unsigned copies;      /* that were begun */
+    uint64_t blocks;      /* of the memtable, in SYSTEM_PATH */
+    bool is_verified;     /* the copy has the state hash of the commit */
     struct losses losses;
     struct buffer report;
     struct restored *restored;
@@ -48,8 +50,8 @@ static int open_source(struct salvage *salvage, const char *source)
     if (code && !file_is_damaged(code))
         return error_set_errno(salvage->error, code, "cannot read it");
     for (unsigned i = 0; i < COMMITS; i++)
-        salvage->commits[i] =
-            (struct commit){&salvage->reader, i < PAGE_METAS ? metas[i] : (struct meta){0}};
+        salvage->commits[i] = (struct commit){&salvage->reader, salvage->commits,
+                                              i < PAGE_METAS ? metas[i] : (struct meta){0}};
     code = entries_reach(salvage->entries, metas[0].applied_index, &salvage->reach, salvage->error);
     if (!code && !metas[0].transaction && !salvage->reach.index)
         return error_set(
@@ -80,46 +82,21 @@ static int choose_commit(struct salvage *salvage)
         if (commit_is_intact(commit))
             break;
     }
-    salvage->keeps_history = commit_is_intact(salvage->chosen) && !salvage->reach.has_gap &&
-                             !salvage->chosen->lost[TREE_HISTORY].count;
     return 0;
+}
+
+static bool may_keep_history(const struct salvage *salvage)
+{
+    return commit_is_intact(salvage->chosen) && !salvage->reach.has_gap &&
+           !salvage->chosen->lost[TREE_HISTORY].count;
 }
 
 /* ---- copying it ---- */
 
-/* The blocks of the memtable get numbers without a gap. */
-static int add_record(void *context, const struct tree_record *record)
-{
-    struct salvage *salvage = context;
-    struct tree_record copy = *record;
-    struct system_key block = system_key_of(MEMTABLE_LOG_KEY, &salvage->blocks, NULL);
-    if (bulk_tree(salvage->bulk) == TREE_SYSTEM && memtable_is_log(record->key)) {
-        copy.key = system_bytes(&block);
-        salvage->blocks++;
-        bulk_allow_memtable(salvage->bulk);
-    }
-    progress_count(salvage->copies > 1 ? "keys copied again" : "keys copied",
-                   bulk_keys(salvage->bulk), salvage->chosen->meta.keys);
-    int code = bulk_add(salvage->bulk, copy);
-    return code == BULK_OUT_OF_ORDER ? 0 : code;
-}
-
-/* From the view, or without one from the chosen commit. */
-static int write_file(struct salvage *salvage, const struct view *view)
+/* `code` is the result of adding the records. */
+static int end_file(struct salvage *salvage, int code)
 {
     const struct meta *meta = &salvage->chosen->meta;
-    int code = bulk_begin(&salvage->bulk, DATADIR_TREE_PATH, BULK_REPLACE, BULK_PLAIN_RUNS,
-                          salvage->error);
-    if (code)
-        return code;
-    salvage->blocks = 0;
-    salvage->copies++;
-    for (enum tree_kind tree = TREE_KEYS; !code && tree < TREES_COUNT; tree++) {
-        code = tree == TREE_KEYS ? 0 : bulk_next_tree(salvage->bulk);
-        if (!code && (tree != TREE_HISTORY || salvage->keeps_history))
-            code = view ? cursor_walk(view, tree, add_record, salvage)
-                        : commit_walk(salvage->chosen, tree, add_record, salvage);
-    }
     if (code) {
         bulk_abandon(salvage->bulk);
         return error_set_errno(salvage->error, code, "cannot copy it into data_dir");
@@ -131,22 +108,108 @@ static int write_file(struct salvage *salvage, const struct view *view)
     return bulk_finish(salvage->bulk, &end, salvage->error);
 }
 
-/* A second copy merges the memtable into the tree. It also drops a history that a failing disk has
- * returned only once. */
-static int copy_commit(struct salvage *salvage)
+/* The blocks of the memtable get numbers without a gap. */
+static int add_system_record(void *context, const struct tree_record *record)
 {
-    struct view *view;
-    int code = write_file(salvage, NULL);
-    bool kept_history = salvage->keeps_history;
-    salvage->keeps_history &=
-        commit_is_intact(salvage->chosen) && !salvage->chosen->lost[TREE_HISTORY].count;
-    if (code || (!salvage->blocks && kept_history == salvage->keeps_history))
-        return code;
-    code = reader_open(&view, DATADIR_TREE_PATH, &(struct meta){0}, salvage->error);
+    struct salvage *salvage = context;
+    struct tree_record copy = *record;
+    struct system_key block = system_key_of(MEMTABLE_LOG_KEY, &salvage->blocks, NULL);
+    if (memtable_is_log(record->key)) {
+        copy.key = system_bytes(&block);
+        salvage->blocks++;
+        bulk_allow_memtable(salvage->bulk);
+    }
+    int code = bulk_add(salvage->bulk, copy);
+    return code == BULK_OUT_OF_ORDER ? 0 : code;
+}
+
+/* Opens a temporary copy of the system tree alone. The keys of this view are the memtable's. */
+static int open_system(struct salvage *salvage, struct view **ret_view)
+{
+    int code =
+        bulk_begin(&salvage->bulk, SYSTEM_PATH, BULK_REPLACE, BULK_PLAIN_RUNS, salvage->error);
     if (code)
         return code;
-    code = write_file(salvage, view);
-    reader_close(view);
+    salvage->blocks = 0;
+    code = bulk_next_tree(salvage->bulk);
+    if (!code)
+        code = commit_walk(salvage->chosen, TREE_SYSTEM, add_system_record, salvage);
+    code = end_file(salvage, code);
+    if (!code)
+        code = reader_open(ret_view, SYSTEM_PATH, &(struct meta){0}, salvage->error);
+    (void)file_unlink("salvage.unlink", SYSTEM_PATH);
+    return code;
+}
+
+/* Adds the records of the memtable up to and including this key, or with an empty one, all. */
+static int add_recent(struct salvage *salvage, struct bytes last)
+{
+    struct tree_record record;
+    int code = 0;
+    while (!code && !(code = cursor_peek(&salvage->recent, &record)) &&
+           (!last.length || node_compare(record.key, last) <= 0)) {
+        code = bulk_add(salvage->bulk, record);
+        (void)cursor_next(&salvage->recent); /* the table is in memory */
+    }
+    return code == CURSOR_END ? 0 : code;
+}
+
+/* A record that the memtable hides is out of order. */
+static int add_record(void *context, const struct tree_record *record)
+{
+    struct salvage *salvage = context;
+    progress_count(salvage->copies > 1 ? "keys copied again" : "keys copied",
+                   bulk_keys(salvage->bulk), salvage->chosen->meta.keys);
+    int code = add_recent(salvage, record->key);
+    if (!code)
+        code = bulk_add(salvage->bulk, *record);
+    return code == BULK_OUT_OF_ORDER ? 0 : code;
+}
+
+static int add_trees(struct salvage *salvage, const struct view *system)
+{
+    struct commit *commit = salvage->chosen;
+    salvage->recent = cursor_of(system);
+    int code = cursor_first(&salvage->recent);
+    code = code == CURSOR_END ? 0 : code;
+    for (enum tree_kind tree = TREE_KEYS; !code && tree < TREES_COUNT; tree++) {
+        code = tree == TREE_KEYS ? 0 : bulk_next_tree(salvage->bulk);
+        if (!code && (tree != TREE_HISTORY || may_keep_history(salvage)))
+            code = tree == TREE_SYSTEM ? cursor_walk(system, tree, add_record, salvage)
+                                       : commit_walk(commit, tree, add_record, salvage);
+        if (!code)
+            code = add_recent(salvage, (struct bytes){0});
+    }
+    salvage->keeps_history = may_keep_history(salvage);
+    return code || salvage->keeps_history ? code : bulk_drop_history(salvage->bulk);
+}
+
+static int copy_commit(struct salvage *salvage)
+{
+    struct view *system = NULL;
+    if (salvage->copies++) /* frees the space */
+        (void)file_unlink("salvage.unlink", DATADIR_TREE_PATH);
+    int code = open_system(salvage, &system);
+    if (code)
+        return code;
+    code = bulk_begin(&salvage->bulk, DATADIR_TREE_PATH, BULK_REPLACE, BULK_PLAIN_RUNS,
+                      salvage->error);
+    if (!code)
+        code = end_file(salvage, add_trees(salvage, system));
+    reader_close(system);
+    return code;
+}
+
+/* A copy may find damaged values, after which another commit is the better one. */
+static int copy_best_commit(struct salvage *salvage)
+{
+    int code = choose_commit(salvage);
+    for (struct commit *copied = NULL; !code && copied != salvage->chosen;) {
+        copied = salvage->chosen;
+        code = copy_commit(salvage);
+        if (!code)
+            code = choose_commit(salvage);
+    }
     return code;
 }
 
@@ -246,9 +309,7 @@ int salvage_store(const struct config *config, const char *source, FILE *entries
         buffer_printf(&salvage.report, "Forced: " DIFFERS_FILE_TEXT ".\n");
     int code = open_source(&salvage, source);
     if (!code)
-        code = choose_commit(&salvage);
-    if (!code)
-        code = copy_commit(&salvage);
+        code = copy_best_commit(&salvage);
     if (!code && !salvage.is_verified && commit_drop_ambiguous(salvage.chosen))
         code = copy_commit(&salvage);
     if (!code && !salvage.is_verified)

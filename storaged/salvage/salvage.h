@@ -3,7 +3,8 @@
  *
  *   1. It chooses a commit (commit.h): the newest one, or if the log has all entries since, the one before or
  *      the empty store.
- *   2. It copies the readable records. If they have the commit's state hash, nothing is lost.
+ *   2. It copies the readable records, merged with the memtable. If they have the commit's state
+ *      hash, nothing is lost. Only this step reads all large values, so it may change the choice.
  *   3. It mends or drops the system records that refer to lost ones (system_parts.h).
  *   4. It applies the log (entries.h).
  *

@@ -3,6 +3,10 @@
 #include "common/file.h"
 #include "storaged/tree/pager_private.h"
 
+#include <fcntl.h>
+#include <sys/param.h>
+
+#define EXPECTED_PAGES_MAX 32u /* of one run, so that the values of a leaf fit the memory */
 /* A header that claims a longer run is damaged. The longest one is the free map of the largest file. */
 #define RUN_PAGES_MAX (2 * PAGER_FILE_BYTES_MAX / PAGE_BYTES / 8 / PAGE_BYTES)
 _Static_assert(LIMIT_VALUE_BYTES_CAP / PAGE_BYTES < RUN_PAGES_MAX, "each value has a shorter run");
@@ -12,6 +16,14 @@ int page_reader_fail(struct page_reader *reader, uint64_t number, const char *da
     reader->damaged_page = number;
     reader->damage = damage;
     return -EBADMSG;
+}
+
+void page_reader_expect(struct page_reader *reader, uint64_t number, uint32_t pages)
+{
+    if (number != reader->expected)
+        (void)posix_fadvise(reader->fd, (off_t)(number * PAGE_BYTES),
+                            MIN(pages, EXPECTED_PAGES_MAX) * PAGE_BYTES, POSIX_FADV_WILLNEED);
+    reader->expected = number + pages;
 }
 
 int page_reader_raw(struct page_reader *reader, uint64_t number, uint32_t pages)

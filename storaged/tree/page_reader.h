@@ -12,12 +12,16 @@ struct page_reader {
     int fd;
     uint64_t pages;    /* read so far */
     struct buffer run; /* the last page or run that was read */
+    uint64_t expected; /* the end of the last pages given to page_reader_expect */
     uint64_t damaged_page;
     const char *damage; /* what is wrong with that page */
 };
 
 /* Notes the damage, and returns -EBADMSG. */
 int page_reader_fail(struct page_reader *reader, uint64_t number, const char *damage);
+/* Begins to read the pages into the page cache. Contiguous ones are left to the kernel's read-ahead,
+ * which makes larger requests. */
+void page_reader_expect(struct page_reader *reader, uint64_t number, uint32_t pages);
 /* Verifies nothing. */
 int page_reader_raw(struct page_reader *reader, uint64_t number, uint32_t pages);
 int page_reader_page(struct page_reader *reader, struct page_ref ref, enum page_type type);

@@ -135,7 +135,7 @@ class Progress(unittest.TestCase):
         counts = {}
         for count, label in re.findall(r"\r(\d+) of \d+ (keys [a-z ]*[a-z])", output):
             counts.setdefault(label, []).append(int(count))
-        self.assertEqual(list(counts)[:2], ["keys checked", "keys checked in the previous commit"])
+        self.assertEqual(list(counts)[:3], ["keys checked", "keys copied", "keys checked in the previous commit"])
         for label, each in counts.items():
             self.assertEqual(each, sorted(each), label)
 

@@ -61,6 +61,11 @@ def salvage(node):
     return Salvaged(node, move_aside(node))
 
 
+def bytes_moved():
+    """Read and written by system calls of this process and of its children that have ended."""
+    return [int(count) for count in re.findall(r"[rw]char: (\d+)", pathlib.Path("/proc/self/io").read_text())]
+
+
 def zero(node, kind, count=1):
     for number in files.pages_by_kind(files.store_of(node).read_bytes())[kind][:count]:
         files.overwrite(files.store_of(node), number * files.PAGE, bytes(files.PAGE))
@@ -120,6 +125,50 @@ class Alone(unittest.TestCase):
         expected = VALUES | {"z": "only in the log", "k/100": "later"}
         del expected["k/299"]
         self.assertEqual(values_in(node.shell("export")), expected)
+
+    def test_large_value_of_the_last_commit_comes_from_the_log(self):
+        node, large = self.node, {"large": "this text rots".ljust(9000)}
+        rebuild_from_backup(node)
+        node.stop()
+        node.start().put("between", "v")
+        node.stop()
+        fill(node.start(), large)
+        node.stop()
+        self.assertTrue(files.flip_text(files.store_of(node), b"this text rots"))
+        result = salvage(node)
+        self.assertEqual((result.values, result.ranges), (VALUES | large | {"between": "v"}, []))
+        self.assertNotIn("The history was dropped", result.report)
+
+    def test_large_value_of_the_history_costs_no_key(self):
+        node = self.node
+        for value in "this text stays".ljust(9000), "this text rots".ljust(9000), "v":
+            node.put("first", value)
+        rebuild_from_backup(node)
+        node.stop()
+        self.assertTrue(files.flip_text(files.store_of(node), b"this text rots"))
+        self.check_complete(result := salvage(node))
+        self.assertIn("The history was dropped", result.report)
+
+    def test_large_values_are_read_and_written_once(self):
+        """With a memtable, and a damaged value that both commits share."""
+        node, dump, count = self.node, self.node.folder / "large.ndjson", 140
+        shutil.rmtree(move_aside(node))
+        with dump.open("w") as file:
+            for i in range(count):
+                file.write(f'{{"key":"k/{i:03}","value":"{"x" * 1_000_000}","revision":1}}\n')
+            file.write(f'{{"count":{count},"revision":1}}\n')
+        node.restore(dump)
+        for key in "a", "k/070/small", "z":
+            node.start().put(key, "v")
+            node.stop()
+        files.overwrite(files.store_of(node), 1 << 20, b"damage")
+        size, source, before = files.store_of(node).stat().st_size, move_aside(node), bytes_moved()
+        printed = node.restore(source, "--salvage")
+        for earlier, later in zip(before, bytes_moved()):
+            self.assertLess(later - earlier, 1.5 * size)
+        self.assertEqual(re.findall("(?m)^(?:lost|uncertain):.*", printed), ['lost: key "k/001"'])
+        self.assertEqual(node.start().status()["keys"], count + 2)
+        self.assertEqual([node.get(key) for key in ("a", "k/070/small", "z")], ["v"] * 3)
 
     def test_restart_after_the_error_has_passed(self):
         node = self.node
