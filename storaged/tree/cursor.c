@@ -3,6 +3,7 @@
 #include "storaged/tree/cursor.h"
 
 #include "storaged/tree/memtable.h"
+#include "storaged/tree/page_loader.h"
 
 #include <errno.h>
 
@@ -174,9 +175,10 @@ int cursor_walk(const struct view *view, enum tree_kind kind, cursor_visit_fn *f
 {
     struct cursor cursor = cursor_of_tree(view, kind);
     struct tree_record record;
-    uint64_t kept = pager_verified_pages(view_pager(view));
+    uint64_t kept = pager_verified_pages(view_pager(view)), loaded = 0;
     int code = cursor_first(&cursor);
     while (!code && !(code = cursor_load(&cursor, &record)) && !(code = fn(context, &record))) {
+        page_load_ahead(&cursor.tree.tree, &record, &loaded);
         pager_trim_verified(view_pager(view), kept);
         code = cursor_next(&cursor);
     }

@@ -10,6 +10,7 @@
 
 /* Linux may cut a longer request to the size of its readahead. */
 #define REQUEST_PAGES 32u
+#define AHEAD_BYTES (4u << 20)
 
 struct page_load page_load_of(const struct pager *pager)
 {
@@ -90,4 +91,14 @@ void page_load_range(const struct tree *tree, struct scout_range range)
                   scout.missing.length / sizeof(struct page_run));
     }
     buffer_free(&scout.missing);
+}
+
+void page_load_ahead(const struct tree *tree, const struct tree_record *record, uint64_t *left)
+{
+    *left -= MIN(*left, record->key.length + record->value.length);
+    if (*left)
+        return;
+    *left = AHEAD_BYTES;
+    page_load_range(tree, (struct scout_range){record->key, .direction = FORWARD,
+                                               .records = UINT32_MAX, .bytes = AHEAD_BYTES});
 }

@@ -24,3 +24,5 @@ bool page_load_of_next_part(const struct pager *pager, uint64_t *at, uint64_t en
 void page_load_run(const struct page_load *load);
 /* Before there is an event loop: the same for all missing pages of a range that has `bytes`. */
 void page_load_range(const struct tree *tree, struct scout_range range);
+/* For a tool that reads a whole tree: call it for each record, with *left being 0 at first. */
+void page_load_ahead(const struct tree *tree, const struct tree_record *record, uint64_t *left);

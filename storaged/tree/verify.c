@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "storaged/tree/memtable.h"
+#include "storaged/tree/page_loader.h"
 #include "storaged/tree/position.h"
 #include "storaged/tree/state_hash.h"
 
@@ -15,7 +16,7 @@
 struct check {
     struct tree *tree;
     uint8_t *reached; /* one bit for each page */
-    uint64_t pages, pages_done;
+    uint64_t pages, pages_done, loaded_bytes;
     enum tree_kind kind;
     uint64_t records; /* in this tree */
     uint8_t hash[16];
@@ -110,6 +111,7 @@ static void check_page(struct check *check, struct page_ref ref, unsigned level)
             check_reach(check, record_run(node_record(page, slot)).number,
                         record_run_pages(&record));
         (void)check_record(check, &record);
+        page_load_ahead(check->tree, &record, &check->loaded_bytes);
     }
 }
 

@@ -10,6 +10,7 @@ import os
 import pathlib
 import pty
 import re
+import resource
 import shutil
 import socketserver
 import struct
@@ -23,6 +24,7 @@ from salvaged import Salvaged, fingerprint, values_in
 from support.lib.cluster import Cluster
 from support.lib.http_client import bearer, exchange, request
 from support.lib.node import Node, new_secret, output_of
+from support.lib.page_cache import evict
 from support.lib.pki import Pki
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
@@ -169,6 +171,16 @@ class Alone(unittest.TestCase):
         self.assertEqual(re.findall("(?m)^(?:lost|uncertain):.*", printed), ['lost: key "k/001"'])
         self.assertEqual(node.start().status()["keys"], count + 2)
         self.assertEqual([node.get(key) for key in ("a", "k/070/small", "z")], ["v"] * 3)
+
+    def test_tools_do_not_wait_for_each_page_of_a_cold_file(self):
+        node, count = self.node, 200
+        fill(node, {f"large/{i}": "x" * files.PAGE for i in range(count)})
+        node.stop()
+        for tool in "--check", "--dump":
+            evict(files.store_of(node))
+            before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_majflt
+            output_of(f"{BUILD}/conure-storaged", tool, files.store_of(node))
+            self.assertLess(resource.getrusage(resource.RUSAGE_CHILDREN).ru_majflt - before, count / 2, tool)
 
     def test_restart_after_the_error_has_passed(self):
         node = self.node
