@@ -68,16 +68,19 @@ void storaged_on_progress(void *context)
     (void)bus_server_flush(storaged->server);
 }
 
-/* Applies entries until the reply is full or the time is over. Returns 0 or the error of
+/* Applies entries until the reply is full, the time is over, or they have changed pages for a whole
+ * checkpoint: each of several large deletes may need most of the memory. Returns 0 or the error of
  * store_apply. */
 static int storaged_apply_list(struct storaged *storaged, uint64_t first_index,
                                struct message_list *list)
 {
     uint64_t now_ms = clock_monotonic_ms(), until_ms = now_ms + LIMIT_APPLY_MS_SOFT;
+    const struct pager *pager = store_pager(storaged->store);
+    uint64_t dirty_bytes_max = pager_dirty_bytes(pager) + STORE_CHECKPOINT_BYTES_MIN;
     struct apply_entry entry;
     storaged->applying_ms = now_ms + APPLYING_MS;
     while (storaged->reply.length < LIMIT_APPLIED_BYTES_SOFT && clock_monotonic_ms() < until_ms &&
-           apply_next(list, &entry)) {
+           pager_dirty_bytes(pager) < dirty_bytes_max && apply_next(list, &entry)) {
         struct command_result result;
         int code = store_apply(storaged->store, &entry, &result);
         if (pager_lacks_space(code) && store_applied_index(storaged->store) >= first_index)

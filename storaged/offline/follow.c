@@ -67,6 +67,7 @@ static int set_lease(struct follow *follow, uint64_t id, uint64_t ttl_ms)
 /* The id is 0 if there is no such lease. */
 static int get_lease(struct follow *follow, uint64_t id, struct lease_info *ret_lease)
 {
+    pager_trim_verified(store_pager(follow->store), 0);
     int code = leases_find(follow->store, id, ret_lease);
     if (code || ret_lease->id != id)
         *ret_lease = (struct lease_info){0};
@@ -79,6 +80,7 @@ static int for_each_lease(struct follow *follow,
     struct lease_info lease = {0};
     int code = 0;
     while (!code && lease.id != UINT64_MAX) {
+        pager_trim_verified(store_pager(follow->store), 0);
         code = leases_find(follow->store, lease.id + 1, &lease);
         if (!code)
             code = visit(follow, &lease);

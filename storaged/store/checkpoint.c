@@ -284,7 +284,7 @@ int store_settle_entry(struct store *store, uint64_t keys)
     uint64_t steps = keys < LIMIT_TXN_OPERATIONS_MAX ? keys : LIMIT_TXN_OPERATIONS_MAX;
     int code = memtable_settle(&store->memtable);
     for (; steps > 1 && !code && may_settle_more(store); steps--) {
-        store_note_progress(store);
+        store_next_round(store);
         code = memtable_settle(&store->memtable);
     }
     return code;

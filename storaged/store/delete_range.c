@@ -27,12 +27,10 @@ int delete_range_count(struct store *store, enum tree_kind tree, struct bytes st
 {
     struct view *view = store_borrow_view(store);
     struct cursor cursor = cursor_of_tree(view, tree);
-    uint64_t kept = pager_verified_pages(store->pager);
     int code = seek_first(&cursor, start);
     while (!code && *count <= count_max) {
         code = cursor_count(&cursor, end, COUNTED_KEYS_SOFT, count);
-        pager_trim_verified(store->pager, kept);
-        store_note_progress(store);
+        store_next_round(store);
     }
     view_close(view);
     return code < 0 ? code : 0;
@@ -52,7 +50,7 @@ static int collect_keys(struct store *store, const struct view *view, struct byt
         if (code)
             return code;
         wire_put_blob(keys, record.key.bytes, record.key.length);
-        store_note_progress(store);
+        store_next_round(store);
         code = cursor_next(&cursor);
     }
     return code;
@@ -67,6 +65,7 @@ static int delete_keys(struct apply *apply, const struct buffer *keys, uint64_t 
     for (; !code && reader.left; ++*count) {
         command.key = wire_get_blob(&reader, LIMIT_KEY_BYTES_CAP, &command.key_bytes);
         code = apply_key_command(apply, &command, &result);
+        pager_trim_verified(apply->store->pager, 0);
     }
     return code;
 }
@@ -75,7 +74,6 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
                        uint64_t *ret_count)
 {
     struct buffer keys = {0};
-    uint64_t kept = pager_verified_pages(apply->store->pager);
     int code = 0;
     *ret_count = 0;
     leases_begin_deletes(apply);
@@ -87,7 +85,6 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
         view_close(view);
         int failure = code < 0 ? 0 : delete_keys(apply, &keys, ret_count);
         code = failure ? failure : code;
-        pager_trim_verified(apply->store->pager, kept);
     }
     store_use_trails(apply->store, false);
     buffer_free(&keys);

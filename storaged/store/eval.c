@@ -139,7 +139,7 @@ static int validate(struct evaluation *evaluation)
     for (const struct step *step = evaluation->steps;
          step < evaluation->end && !code && !admission.status; step++) {
         const struct eval_item *item = &step->item;
-        store_note_progress(store);
+        store_next_round(store);
         if (item->kind == EVAL_PUT)
             code = admit_put(evaluation, step, &admission, &kept_bytes);
         else if (item->kind == EVAL_DELETE && item->flags & EVAL_HAS_END)
@@ -248,7 +248,7 @@ static int apply_step(struct evaluation *evaluation, const struct step *step, st
     struct eval_outcome outcome = {0};
     uint64_t changed = item->kind == EVAL_PUT;
     int code = 0;
-    store_note_progress(evaluation->store);
+    store_next_round(evaluation->store);
     if (has_records(item))
         code = read_records(evaluation, step, &outcome);
     if (!code && item->kind == EVAL_PUT)

@@ -75,6 +75,7 @@ static int walk_begin(struct walk *walk, struct store *store, const struct eval_
 
 static int walk_next(struct walk *walk)
 {
+    store_next_round(walk->store);
     if (!walk->view)
         return CURSOR_END;
     return arrive(
@@ -140,7 +141,6 @@ int eval_keys_compare(struct apply *apply, const struct eval_item *compare, uint
     while (!code && *ret_holds && *compared <= LIMIT_TXN_COMPARED_KEYS_MAX) {
         uint64_t of_value = is_of_value ? walk.record.value.length / COMPARED_BYTES_PER_KEY : 0;
         *compared += 1 + of_value;
-        store_note_progress(apply->store);
         code = apply_spend(apply, ((walk.view ? 1 : 0) + of_value) * WORK_OF_COMPARED_KEY);
         if (!code)
             code = (is_of_value ? compare_value : compare_number)(&walk, ret_holds);
@@ -196,11 +196,8 @@ static int count_keys(struct walk *walk, uint64_t keys_max, uint64_t *ret_keys)
     *ret_keys = !walk->view;
     int code = walk->view ? cursor_seek(&walk->cursor, eval_key(walk->item), CURSOR_AT_OR_AFTER)
                           : CURSOR_END;
-    uint64_t kept = pager_verified_pages(walk->store->pager);
-    for (; !code && *ret_keys <= keys_max; store_note_progress(walk->store)) {
+    for (; !code && *ret_keys <= keys_max; store_next_round(walk->store))
         code = cursor_count(&walk->cursor, eval_end(walk->item), COUNTED_KEYS_SOFT, ret_keys);
-        pager_trim_verified(walk->store->pager, kept);
-    }
     return code;
 }
 
@@ -216,7 +213,6 @@ static int fill_chunk(struct walk *walk, const struct eval_budget *budget,
             return count_keys(walk, budget->keys, &head->keys);
         if (chunk->length + value_bytes_of(walk) > budget->bytes || head->keys >= budget->keys)
             return 0;
-        store_note_progress(walk->store);
         code = add_record(walk, chunk);
     }
     return code;

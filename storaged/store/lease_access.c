@@ -82,6 +82,7 @@ static int check_spans(struct apply *apply, const struct rights *rights, uint64_
 {
     struct system_key at = system_key_of('K', &lease, NULL);
     size_t prefix = at.length;
+    uint64_t kept = pager_verified_pages(apply->store->pager);
     struct tree_record record;
     int code;
     while (!(code = system_find(apply->store, system_bytes(&at), &record))) {
@@ -95,6 +96,7 @@ static int check_spans(struct apply *apply, const struct rights *rights, uint64_
         if (at.length == prefix)
             return 0;
         store_note_progress(apply->store);
+        pager_trim_verified(apply->store->pager, kept);
         code = apply_spend(apply, WORK_OF_CHECKED_SPAN);
         if (code)
             return code;

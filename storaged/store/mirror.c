@@ -21,6 +21,7 @@ static struct apply context_of(struct store *store)
 /* On a full disk, a node gives up its history, but watches must be able to resume from this one. */
 static int reserve(struct store *store, uint64_t bytes)
 {
+    store_next_round(store);
     int code = store_reserve(store, bytes, 1);
     return code || !pager_is_short_of_space(store->pager) ? code : -ENOSPC;
 }

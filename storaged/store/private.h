@@ -101,6 +101,9 @@ void store_forget_rights(struct store *store);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);
 /* A loop over many keys has handled one key or page. */
 void store_note_progress(struct store *store);
+/* The same at a point where neither the loop nor its callers use a page that they have read, so that
+ * those pages can be released (pager_trim_verified). */
+void store_next_round(struct store *store);
 /* For a loop that deletes many keys in their order (struct tree_trails). */
 void store_use_trails(struct store *store, bool is_on);
 /* The leaves that change when so many leased keys are deleted. */

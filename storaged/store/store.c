@@ -238,6 +238,12 @@ void store_note_progress(struct store *store)
         store->on_progress(store->on_progress_context);
 }
 
+void store_next_round(struct store *store)
+{
+    store_note_progress(store);
+    pager_trim_verified(store->pager, 0);
+}
+
 /* Old trails are forgotten, because their pages may have left the memory. */
 void store_use_trails(struct store *store, bool is_on)
 {

@@ -133,7 +133,7 @@ static int measure_operation(struct apply *apply, struct written *written,
                              const struct txn_operation *operation, struct measure *measure)
 {
     uint64_t value_bytes;
-    store_note_progress(apply->store);
+    store_next_round(apply->store);
     measure->result_bytes += TXN_RESULT_RECORD_BYTES;
     if (operation->kind == TXN_GET) {
         int code = measure_get(apply->store, written, operation, &value_bytes);
@@ -180,7 +180,7 @@ static int apply_get(struct apply *apply, const struct txn_operation *operation)
     struct txn_result_record result = {
         .kind = TXN_GET, .key = operation->key, .key_bytes = operation->key_bytes};
     struct tree_record record;
-    store_note_progress(apply->store);
+    store_next_round(apply->store);
     int code = store_get(apply->store, key_of(operation), &record);
     if (code < 0)
         return code;

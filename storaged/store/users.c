@@ -43,6 +43,7 @@ int users_walk(const struct view *view, enum user_record kind, users_visit_fn *f
     struct cursor cursor = cursor_of_tree(view, TREE_SYSTEM);
     struct tree_record record;
     uint8_t letter = (uint8_t)kind;
+    uint64_t kept = pager_verified_pages(view_pager(view));
     int code = cursor_seek(&cursor, (struct bytes){&letter, 1}, CURSOR_AT_OR_AFTER);
     for (; !code; code = cursor_next(&cursor)) {
         code = cursor_load(&cursor, &record);
@@ -51,6 +52,7 @@ int users_walk(const struct view *view, enum user_record kind, users_visit_fn *f
         code = fn(context, name_in(record.key), record.value);
         if (code)
             return code;
+        pager_trim_verified(view_pager(view), kept);
     }
     return code == CURSOR_END ? 0 : code;
 }
@@ -192,6 +194,7 @@ static int update_users(struct edit *edit, const struct bytes *role, update_fn *
     struct system_key key = system_key_of(RECORD_USER, NULL, NULL);
     struct tree_record record;
     struct user user;
+    uint64_t kept = pager_verified_pages(edit->store->pager);
     int code = apply_spend(edit->apply, (uint64_t)edit->state.users * WORK_OF_USER +
                                             edit->state.bytes / WORK_PARSED_BYTES);
     if (!code)
@@ -208,6 +211,7 @@ static int update_users(struct edit *edit, const struct bytes *role, update_fn *
         if (!role || user_has_role(&user, *role))
             code = update(edit, name_in(system_bytes(&key)), &user);
         system_append(&key, "", 1);
+        pager_trim_verified(edit->store->pager, kept);
     }
     return code < 0 ? code : 0;
 }
