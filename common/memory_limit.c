@@ -6,53 +6,76 @@
 #include <sys/sysinfo.h>
 
 #define GROUP_BYTES 1024u
+#define VERSION_1 "/sys/fs/cgroup/memory"
+#define VERSION_2 "/sys/fs/cgroup"
 
-/* The file may be missing, or say "max". */
+/* Returns the number after the label. UINT64_MAX: the file is missing, or says "max". */
+static uint64_t read_number(const char *top, const char *group, const char *name, const char *label)
+{
+    char text[2 * GROUP_BYTES];
+    unsigned long long number = UINT64_MAX;
+    (void)snprintf(text, sizeof(text), "%s%s/%s", top, group, name);
+    FILE *file = fopen(text, "re");
+    while (file && fgets(text, sizeof(text), file))
+        if (!strncmp(text, label, strlen(label)))
+            (void)sscanf(text + strlen(label), "%llu", &number);
+    if (file)
+        (void)fclose(file);
+    return number;
+}
+
 static void lower_to(uint64_t *bytes, const char *top, const char *group, const char *name)
 {
-    char path[2 * GROUP_BYTES];
-    unsigned long long limit;
-    (void)snprintf(path, sizeof(path), "%s%s/%s", top, group, name);
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return;
-    if (fscanf(file, "%llu", &limit) == 1 && limit && limit < *bytes)
+    uint64_t limit = read_number(top, group, name, "");
+    if (limit && limit < *bytes)
         *bytes = limit;
-    (void)fclose(file);
 }
 
 /* A line has the group in version 2 of cgroups, "0::/system.slice/a.service", or in version 1,
  * "4:memory:/system.slice/a.service". The limits of its parents apply too. In a container, only the top
  * may exist, which is then the own group. */
-static void lower_to_group(uint64_t *bytes, const char *line)
+static void read_group(struct memory_group *found, const char *line)
 {
     char group[GROUP_BYTES];
+    uint64_t kills = UINT64_MAX;
     bool is_version_1 = sscanf(line, "%*u:memory:%1000[^\n]", group) == 1;
     if (!is_version_1 && sscanf(line, "0::%1000[^\n]", group) != 1)
         return;
     for (char *end = strchr(group, '\0'); end; end = strrchr(group, '/')) {
         *end = '\0';
         if (is_version_1) {
-            lower_to(bytes, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
+            lower_to(&found->limit_bytes, VERSION_1, group, "memory.limit_in_bytes");
         } else {
-            lower_to(bytes, "/sys/fs/cgroup", group, "memory.max");
-            lower_to(bytes, "/sys/fs/cgroup", group, "memory.high");
+            lower_to(&found->limit_bytes, VERSION_2, group, "memory.max");
+            lower_to(&found->limit_bytes, VERSION_2, group, "memory.high");
         }
+        if (kills == UINT64_MAX) /* those of a parent include other programs */
+            kills = is_version_1 ? read_number(VERSION_1, group, "memory.oom_control", "oom_kill ")
+                                 : read_number(VERSION_2, group, "memory.events", "oom_kill ");
     }
+    found->kills += kills == UINT64_MAX ? 0 : kills;
+}
+
+struct memory_group memory_group_of(pid_t pid)
+{
+    char line[GROUP_BYTES] = "/proc/self/cgroup";
+    struct sysinfo machine = {0};
+    (void)sysinfo(&machine);
+    struct memory_group found = {.limit_bytes = (uint64_t)machine.totalram * machine.mem_unit};
+    if (pid)
+        (void)snprintf(line, sizeof(line), "/proc/%d/cgroup", (int)pid);
+    FILE *groups = fopen(line, "re");
+    while (groups && fgets(line, sizeof(line), groups))
+        read_group(&found, line);
+    if (groups)
+        (void)fclose(groups);
+    return found;
 }
 
 uint64_t memory_limit_bytes(void)
 {
     static uint64_t bytes;
-    char line[GROUP_BYTES];
-    struct sysinfo machine;
-    if (bytes || sysinfo(&machine))
-        return bytes;
-    bytes = (uint64_t)machine.totalram * machine.mem_unit;
-    FILE *groups = fopen("/proc/self/cgroup", "re");
-    while (groups && fgets(line, sizeof(line), groups))
-        lower_to_group(&bytes, line);
-    if (groups)
-        (void)fclose(groups);
+    if (!bytes)
+        bytes = memory_group_of(0).limit_bytes;
     return bytes;
 }

@@ -2,7 +2,15 @@
 #pragma once
 
 #include <stdint.h>
+#include <sys/types.h>
 
 /* The memory of the machine, or the lowest limit of its cgroup and of the parents that it can see.
  * The first call must come before the process enters its sandbox, which hides these limits. */
 uint64_t memory_limit_bytes(void);
+
+struct memory_group {
+    uint64_t limit_bytes; /* as above */
+    uint64_t kills; /* processes of the cgroup that the kernel has killed for lack of memory */
+};
+/* Reads the cgroup of any process; 0: of this one. */
+struct memory_group memory_group_of(pid_t pid);

@@ -7,6 +7,7 @@
 #include "common/config/owners.h"
 #include "common/datadir.h"
 #include "common/file.h"
+#include "common/memory_limit.h"
 #include "common/process/listen.h"
 #include "deploy/admin/doctor/checks.h"
 #include "deploy/admin/node/elsewhere.h"
@@ -256,11 +257,21 @@ static unsigned long long available_kib(void)
     return kib;
 }
 
+/* The launcher outlives its daemons, so this also works while they keep restarting. */
+static void check_group(pid_t launcher)
+{
+    struct memory_group group = memory_group_of(launcher);
+    finding_ok("the node's limit is %llu MiB", (unsigned long long)group.limit_bytes >> 20);
+    if (group.kills)
+        finding_warning("the kernel has killed a process in the node's cgroup for lack of memory "
+                        "(%llu so far): see deploy/docs/troubleshooting.md#out-of-memory",
+                        (unsigned long long)group.kills);
+}
+
 void check_machine(struct doctor *doctor)
 {
     struct rlimit files = {0, 0};
     unsigned long long kib = available_kib();
-    (void)doctor;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     if (kib < MEMORY_KIB_MIN)
         finding_problem(
@@ -274,4 +285,6 @@ void check_machine(struct doctor *doctor)
                         (unsigned long long)files.rlim_max);
     else
         finding_ok("%.1f GiB of memory are available", (double)kib / (1 << 20));
+    if (doctor->is_running)
+        check_group(datadir_lock_owner("launch"));
 }

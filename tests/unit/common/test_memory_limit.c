@@ -87,7 +87,30 @@ START_TEST(test_memory_limit_of_a_container_is_at_the_top)
 }
 END_TEST
 
+static uint64_t kills_with(const char *const *with)
+{
+    files = with;
+    return memory_group_of(77).kills;
+}
+
+#define ASSERT_KILLS(count, ...)                                                                   \
+    ck_assert_uint_eq(kills_with((const char *[]){"/proc/77/cgroup", __VA_ARGS__, NULL}), count)
+
+START_TEST(test_memory_limit_kills_are_those_of_the_own_group)
+{
+    const char *version_1 = "oom_kill_disable 1\nunder_oom 0\noom_kill 3\n",
+               *version_2 = "max 9\noom 8\noom_kill 2\noom_group_kill 0\n";
+    ASSERT_KILLS(3, "4:memory:/a\n0::/\n", V1("/a/memory.oom_control"), version_1);
+    ASSERT_KILLS(3, "4:memory:/docker/1\n", V1("/memory.oom_control"), version_1);
+    ASSERT_KILLS(2, "0::/a/b\n", V2("/a/b/memory.events"), version_2);
+    ASSERT_KILLS(0, "0::/a/b\n", V2("/a/b/memory.events"), "oom_kill 0\n", V2("/a/memory.events"),
+                 version_2);
+    ASSERT_KILLS(0, "0::/\n");
+}
+END_TEST
+
 UNIT_MAIN("memory_limit", test_memory_limit_is_that_of_the_machine_without_a_lower_one,
           test_memory_limit_is_the_lowest_of_version_2,
           test_memory_limit_is_the_lowest_of_version_1,
-          test_memory_limit_of_a_container_is_at_the_top)
+          test_memory_limit_of_a_container_is_at_the_top,
+          test_memory_limit_kills_are_those_of_the_own_group)
