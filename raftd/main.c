@@ -5,6 +5,7 @@
 #include "common/datadir.h"
 #include "common/entropy.h"
 #include "common/logger.h"
+#include "common/memory_limit.h"
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "common/process/replaced.h"
@@ -80,6 +81,7 @@ static int prepare(struct raftd *raftd, struct error *error)
         code = datadir_make(DATADIR_RAFT_PATH, error);
     if (!code)
         ballast_make_folder();
+    (void)memory_limit_bytes(); /* the sandbox hides it */
     if (!code)
         code = sandbox_enter("raftd", files, NULL, error);
     if (!code)

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "common/memory_limit.h"
 #include "proto/commands/key_budget.h"
 #include "proto/message.h"
 #include "proto/status/process.h"
@@ -33,7 +34,10 @@ struct nodes {
     struct steady steady[RAFT_MEMBERS_MAX];
     uint64_t started_ms; /* of the grace period for each httpd, which begins with the cluster */
     struct buffer message, status;
-    uint32_t key_budget;
+    uint32_t key_budget;               /* by the disks */
+    uint64_t memory_bytes, file_bytes; /* the least and the most of any member */
+    /* log_bytes_appended at the last own sample, and the part of it that file_bytes includes. */
+    uint64_t sampled_bytes, counted_bytes;
     bool lacks_etcdd;
 };
 
@@ -45,6 +49,7 @@ static void set_process(struct node_sample *sample)
     process_describe(DATADIR_RAFT_PATH, &process);
     sample->restarts[NODE_RAFTD] = process.restarts;
     sample->memory_bytes[NODE_RAFTD] = process.memory_bytes;
+    sample->memory_limit_bytes = memory_limit_bytes();
     sample->cpu_us[NODE_RAFTD] = process.cpu_us;
     sample->disk_free_bytes = process.disk_free_bytes;
     sample->disk_bytes = process.disk_bytes;
@@ -85,35 +90,52 @@ static void complete(const struct nodes *nodes, struct node_sample *sample)
 
 /* ---- the key budget ---- */
 
-static uint32_t key_budget_of(const struct nodes *nodes, uint64_t member)
+static uint32_t key_budget_of(const struct raftd *raftd, uint64_t member,
+                              const struct node_sample *last)
 {
-    const struct raftd *raftd = nodes->raftd;
-    unsigned count;
-    const struct node_sample *samples = samples_after(nodes->samples, member, UINT64_MAX, &count);
-    if (!count || (member != consensus_raft(raftd->consensus)->self &&
-                   !peers_counters(raftd->peers, member).is_connected))
+    if (member != consensus_raft(raftd->consensus)->self &&
+        !peers_counters(raftd->peers, member).is_connected)
         return KEY_BUDGET_MAX;
-    const struct node_sample *last = &samples[count - 1];
     if (last->health == PROTO_STATUS_NO_SPACE)
         return KEY_BUDGET_MIN;
     return last->disk_bytes ? key_budget_of_disk(last->disk_free_bytes, last->file_bytes)
                             : KEY_BUDGET_MAX;
 }
 
+/* The memory of a member counts also while it is down, because it applies the entries later. */
 static void update_key_budget(struct nodes *nodes)
 {
     const struct membership *members = consensus_membership(nodes->raftd->consensus);
     nodes->key_budget = KEY_BUDGET_MAX;
+    nodes->memory_bytes = memory_limit_bytes();
+    nodes->file_bytes = 0;
     for (uint32_t i = 0; i < members->count; i++) {
-        uint32_t budget = key_budget_of(nodes, members->numbers[i]);
-        if (budget < nodes->key_budget)
-            nodes->key_budget = budget;
+        uint64_t member = members->numbers[i];
+        unsigned count;
+        const struct node_sample *last = samples_after(nodes->samples, member, UINT64_MAX, &count);
+        if (!count)
+            continue;
+        last += count - 1;
+        nodes->key_budget = MIN(nodes->key_budget, key_budget_of(nodes->raftd, member, last));
+        nodes->file_bytes = MAX(nodes->file_bytes, last->file_bytes);
+        if (last->memory_limit_bytes)
+            nodes->memory_bytes = MIN(nodes->memory_bytes, last->memory_limit_bytes);
     }
 }
 
+static uint64_t bytes_appended(const struct nodes *nodes)
+{
+    const struct log *log = consensus_log(nodes->raftd->consensus);
+    return log ? log_bytes_appended(log) : 0;
+}
+
+/* Between two samples, clients can write more than fits into a small memory. */
 uint32_t nodes_key_budget(const struct nodes *nodes)
 {
-    return nodes->key_budget;
+    uint64_t appended = bytes_appended(nodes); /* begins again if the log is replaced */
+    uint64_t growth = 2 * (appended - MIN(appended, nodes->counted_bytes));
+    uint64_t file_bytes = nodes->file_bytes ? nodes->file_bytes + growth : 0;
+    return MIN(nodes->key_budget, key_budget_of_memory(nodes->memory_bytes, file_bytes));
 }
 
 /* ---- the httpd of each member ---- */
@@ -182,6 +204,9 @@ void nodes_on_own(struct nodes *nodes, struct node_sample *sample)
     }
     nodes_check_etcdd(nodes);
     complete(nodes, sample);
+    bool has_applied_all = sample->applied_index == sample->last_log_index;
+    nodes->counted_bytes = has_applied_all ? bytes_appended(nodes) : nodes->sampled_bytes;
+    nodes->sampled_bytes = bytes_appended(nodes);
     note_httpd(nodes, self, sample);
     samples_add(nodes->samples, self, sample, clock_wall_ms());
     update_key_budget(nodes);
@@ -249,6 +274,7 @@ struct nodes *nodes_new(struct raftd *raftd)
     nodes->raftd = raftd;
     nodes->started_ms = loop_now_ms(raftd->loop);
     nodes->key_budget = KEY_BUDGET_MAX;
+    nodes->memory_bytes = memory_limit_bytes();
     nodes->samples = samples_new();
     return nodes;
 }

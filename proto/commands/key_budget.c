@@ -5,6 +5,10 @@
 /* The keys of a range are neighbours, so one without a lease needs only a page in the history. */
 #define UNLEASED_FACTOR 4u
 #define LEASED_KEY_BYTES (LIMIT_DISK_RESERVE_BYTES / KEY_BUDGET_MIN)
+/* A node needs this and a quarter of its memory for everything but the delete. */
+#define OTHER_MEMORY_BYTES (96u << 20)
+/* A record may be in memory as a copied page, in the history, as a recent change, and as an event. */
+#define COPIES_IN_MEMORY 4u
 
 struct key_limits key_budget_limits(uint32_t budget)
 {
@@ -25,4 +29,14 @@ uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes)
     while (budget > KEY_BUDGET_MIN && budget > space / LEASED_KEY_BYTES)
         budget /= 2;
     return budget;
+}
+
+/* The copied pages stay in memory until the next checkpoint, so a key needs as much as on the disk. */
+uint32_t key_budget_of_memory(uint64_t memory_bytes, uint64_t file_bytes)
+{
+    uint64_t space = MAX(memory_bytes / 4 * 3, OTHER_MEMORY_BYTES) - OTHER_MEMORY_BYTES;
+    if (!memory_bytes || memory_bytes >= KEY_BUDGET_FULL_MEMORY_BYTES ||
+        (file_bytes && space / COPIES_IN_MEMORY >= file_bytes))
+        return KEY_BUDGET_MAX;
+    return (uint32_t)MAX(space / LEASED_KEY_BYTES, KEY_BUDGET_MIN);
 }

@@ -1,8 +1,8 @@
 /* The key budget: how many keys one command may delete.
  *
  * A delete copies pages before it frees any, and cannot fail on only one member. So each raftd derives
- * a budget from the free space of all members, and the proposer puts it into the entry, in a
- * WITH_KEY_BUDGET (envelope.h). It counts leased keys, whose records are scattered.
+ * a budget from the free space and the memory of all members, and the proposer puts it into the
+ * entry, in a WITH_KEY_BUDGET (envelope.h). It counts leased keys, whose records are scattered.
  *
  * The budget 0 stands for a command without this wrapper, which has the limits of release 0.3.
  *
@@ -16,6 +16,8 @@
 
 #define KEY_BUDGET_MIN LIMIT_LEASE_KEYS_MAX /* fits the reserve of a full disk */
 #define KEY_BUDGET_MAX LIMIT_BUDGET_KEYS_MAX
+/* So much memory never lowers the budget. The kernel keeps a part of a machine's 2 GiB. */
+#define KEY_BUDGET_FULL_MEMORY_BYTES (1800ull << 20)
 
 struct key_limits {
     uint32_t deleted, deleted_leased; /* by the ranges of one transaction */
@@ -25,3 +27,5 @@ struct key_limits key_budget_limits(uint32_t budget);
 
 /* The budget of a node with so much free space, and a conure.db of this size (0: unknown). */
 uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes);
+/* The same for a node with so much memory (0: unknown). */
+uint32_t key_budget_of_memory(uint64_t memory_bytes, uint64_t file_bytes);

@@ -8,7 +8,7 @@ const char *const node_daemon_names[NODE_DAEMONS] = {
     [NODE_RAFTD] = "raftd",
     [NODE_STORAGED] = "storaged",
 };
-_Static_assert(NODE_DAEMONS == 4 && NODE_DAEMONS <= NODE_DAEMONS_MAX, "each daemon has a name");
+_Static_assert(NODE_DAEMONS == 4 && NODE_DAEMONS < NODE_DAEMONS_MAX, "each daemon has a name");
 
 /* An array of numbers. */
 #define NUMBERS(type, name)                                                                        \
@@ -21,15 +21,16 @@ const struct format node_sample_format = {
             NUMBERS(node_sample, read_buckets), NUMBERS(node_sample, write_buckets),
             MEMBER(node_sample, connections), MEMBER(node_sample, watches),
             NUMBERS(node_sample, restarts), NUMBERS(node_sample, memory_bytes),
-            NUMBERS(node_sample, cpu_us), MEMBER(node_sample, disk_free_bytes),
-            MEMBER(node_sample, disk_bytes), MEMBER(node_sample, keys),
-            MEMBER(node_sample, file_bytes), MEMBER(node_sample, clock_ms),
-            MEMBER(node_sample, applied_index), MEMBER(node_sample, last_log_index),
-            MEMBER(node_sample, log_bytes), MEMBER(node_sample, syncs),
-            MEMBER(node_sample, sync_us), MEMBER(node_sample, entries_written),
-            MEMBER(node_sample, lag_entries), MEMBER(node_sample, lag_ms),
-            MEMBER(node_sample, health), MEMBER(node_sample, is_installing),
-            MEMBER(node_sample, is_leader), NUMBERS(node_sample, started_ms))};
+            MEMBER(node_sample, memory_limit_bytes), NUMBERS(node_sample, cpu_us),
+            MEMBER(node_sample, disk_free_bytes), MEMBER(node_sample, disk_bytes),
+            MEMBER(node_sample, keys), MEMBER(node_sample, file_bytes),
+            MEMBER(node_sample, clock_ms), MEMBER(node_sample, applied_index),
+            MEMBER(node_sample, last_log_index), MEMBER(node_sample, log_bytes),
+            MEMBER(node_sample, syncs), MEMBER(node_sample, sync_us),
+            MEMBER(node_sample, entries_written), MEMBER(node_sample, lag_entries),
+            MEMBER(node_sample, lag_ms), MEMBER(node_sample, health),
+            MEMBER(node_sample, is_installing), MEMBER(node_sample, is_leader),
+            NUMBERS(node_sample, started_ms))};
 
 const struct format node_samples_format = {0, NO_MEMBERS, .record = &node_sample_format};
 

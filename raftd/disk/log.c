@@ -154,6 +154,11 @@ const struct histogram *log_sync_times(const struct log *log)
     return &log->sync_times;
 }
 
+uint64_t log_bytes_appended(const struct log *log)
+{
+    return log->bytes_appended;
+}
+
 uint64_t log_entries_written(const struct log *log)
 {
     return log->entries_written;

@@ -77,6 +77,7 @@ uint64_t log_bytes(const struct log *log);
 uint64_t log_syncs(const struct log *log); /* since it was opened */
 const struct histogram *log_sync_times(const struct log *log);
 uint64_t log_entries_written(const struct log *log); /* since it was opened */
+uint64_t log_bytes_appended(const struct log *log);  /* the same */
 
 /* A batch needs a new segment, and the disk has no space for it. The log retries every second.
  * Entries that fit into the newest segment have been written, and reads continue to work. */

@@ -29,7 +29,7 @@ struct log {
     uint64_t last_index, last_term;
     uint64_t durable_index;
     uint64_t previous_index;
-    uint64_t syncs, entries_written;
+    uint64_t syncs, entries_written, bytes_appended;
     struct histogram sync_times;
     uint64_t write_began_us; /* of the batch that is being written */
     struct terms terms_found;

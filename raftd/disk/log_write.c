@@ -89,6 +89,7 @@ void log_append(struct log *log, uint64_t term, enum entry_kind kind, const void
     segment->last_crc = record_encode(&batch->bytes, &record, segment->header.crc);
     segment_add_record(segment, record.index, segment->used_bytes);
     segment->used_bytes += bytes;
+    log->bytes_appended += bytes;
     batch->last_index = log->last_index = record.index;
     batch->last_term = term;
     log->last_term = term;

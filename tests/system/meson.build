@@ -441,6 +441,15 @@ foreach name : ['Atomic', 'Limits', 'FullDisk']
 endforeach
 test('large_deletes_nightly', large_deletes, args: 'Atomic', suite: 'nightly', timeout: 1200, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+# The sanitizers and MALLOC_PERTURB_ need memory of their own.
+if not get_option('sanitize')
+  memory_env = {'CONURE_BIN': meson.project_build_root(), 'MALLOC_PERTURB_': '0'}
+  test('large_deletes_memory', large_deletes, suite: ['integration', 'heavy'], timeout: 600, depends: binaries, env: memory_env,
+    args: ['SmallMemory.test_largest_range', 'SmallMemory.test_member_that_is_down_counts',
+      'SmallMemory.test_doctor_shows_the_limit_and_a_kill'])
+  test('large_deletes_memory_nightly', large_deletes, args: ['SmallMemory', 'MinimalMemory'], suite: 'nightly', timeout: 1200,
+    is_parallel: false, depends: binaries, env: memory_env)
+endif
 
 parallel_lists = find_program('clients/parallel_lists.py')
 # AddressSanitizer keeps 256 MiB of freed memory in each of the two front ends.

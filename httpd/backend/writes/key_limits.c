@@ -18,6 +18,6 @@ const char *key_limits_text(enum key_limit limit, uint32_t budget)
     else
         snprintf(text, sizeof(text), "a request deletes at most %u keys, or %u leased keys,%s",
                  limits.deleted, limits.deleted_leased,
-                 budget ? " while a member is short of disk space" : UNTIL_UPGRADED);
+                 budget ? " while a member is short of disk space or memory" : UNTIL_UPGRADED);
     return text;
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Deletes, revocations and expiry of many keys, through both APIs and the shell, also on a full disk.
+"""Deletes, revocations and expiry of many keys, through both APIs and the shell, also with little disk or memory.
 
 usage: CONURE_BIN=BUILD large_deletes.py [CLASS[.TEST]]
 
@@ -11,7 +11,10 @@ import contextlib
 import ctypes
 import json
 import os
+import pathlib
+import re
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -22,6 +25,7 @@ import uuid
 
 import grpc
 
+from support.lib import page_cache
 from support.lib.cluster import Cluster
 from support.lib.etcd_clients import TIMEOUT_S, Grpc, Json, prefix
 from support.lib.etcd_messages import TYPES
@@ -324,6 +328,119 @@ class FullDisk(Case):
     def test_follower(self):
         disk = self.disk()
         self.check(self.start(None, None, disk), disk)
+
+
+class Memory(Case):
+    """Keys have the maximal length, and values the largest size that is stored in their leaf."""
+    KEY_BYTES, VALUE_BYTES = 1024, 950
+
+    def start_limited(self, mib, larger_nodes=0):
+        """The last node has the limit. The first one is the leader."""
+        self.group = page_cache.Limits(self._testMethodName)
+        self.addCleanup(self.group.close)
+        self.group.cap_memory(mib << 20)
+        self.cluster = Cluster(os.environ["CONURE_BIN"], "--follower-mode=forward", hosts=[])
+        for prefix_of_node in [[]] * larger_nodes + [self.group.prefix]:
+            self.cluster.add(prefix=prefix_of_node)
+        return self.enterContext(self.cluster).nodes
+
+    def figure(self, file, name):
+        return int(re.search(f"^{name} (.*)", (self.group.groups["memory"] / file).read_text(), re.M)[1])
+
+    @contextlib.contextmanager
+    def surviving(self, node):
+        """The kernel kills nothing, and another client is served."""
+        used = []
+        with (meanwhile(lambda: used.append(self.figure("memory.stat", "total_rss"))),
+              meanwhile(lambda: self.assertEqual(ask(node, "PUT", "/kv/other", "v")[0], 200))):
+            yield
+            index = node.put("other", "v")
+            wait_for("a checkpoint", lambda: node.status()["durable_index"] >= index)
+        print(f"{self.id()}: peak of {max(used) >> 20} MiB")
+        self.assertEqual(self.figure("memory.oom_control", "oom_kill"), 0)
+
+    def delete_largest_range(self, node, limit, text):
+        keys = names(limit + 1, self.KEY_BYTES)
+        fill(node, keys, self.VALUE_BYTES)
+        self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, text)
+        self.assertEqual(ask(node, "DELETE", f"/kv/{keys[0]}")[0], 200)
+        since = node.put("k", "v") + 1
+        with self.surviving(node):
+            self.assertEqual(json.loads(ask(node, "DELETE", "/kv?prefix=k/")[1])["deleted"], limit)
+            self.assertEqual(len(watch_etcd(node, since).events), limit)
+
+
+class SmallMemory(Memory):
+    DELETED, LEASED = 24576, 6144
+    SHORT = f"at most {DELETED} keys, or {LEASED} leased keys, while a member is short of disk space or memory"
+
+    def test_largest_range(self):
+        self.delete_largest_range(*self.start_limited(256), self.DELETED, self.SHORT)
+
+    def test_largest_revocation_and_a_larger_expiry(self):
+        """Each key of the first lease has a leaf of its own."""
+        node, = self.start_limited(256)
+        keys, scattered, rest = names(4 * self.LEASED, self.KEY_BYTES), grant(node), grant(node, "3s")
+        with renewing(node, rest):
+            fill(node, keys, self.VALUE_BYTES, lease=rest)
+            fill(node, [*keys[::4], "k/more"], self.VALUE_BYTES, lease=scattered)
+            self.assert_refused(ask(node, "DELETE", f"/leases/{scattered}"), 413, self.SHORT)
+            ask(node, "DELETE", "/kv/k/more")
+            with self.surviving(node):
+                self.assertEqual(ask(node, "DELETE", f"/leases/{scattered}")[0], 200)
+            since = node.put("k", "v") + 1
+        with self.surviving(node):
+            steps = collections.Counter(revision for _, revision in watch_http(node, since, 3 * self.LEASED))
+        self.assertEqual((list(steps.values()), count(node)), ([self.LEASED] * 3, 0))
+
+    def test_small_store_keeps_the_limit(self):
+        node, = self.start_limited(256)
+        lease = grant(node)
+        fill(node, names(self.DELETED + 1), 10, lease=lease)
+        wait_for("a sample", lambda: ask(node, "DELETE", f"/leases/{lease}")[0] == 200)
+        self.assertEqual(count(node), 0)
+
+    def test_member_that_is_down_counts(self):
+        leader, _, small = self.start_limited(256, larger_nodes=2)
+        wait_for("a sample of each", lambda: all(member["samples"] for member in lines(leader, "/nodes")[0]["members"]))
+        small.stop()
+        lease = grant(leader)
+        fill(leader, names(2 * self.LEASED, self.KEY_BYTES), self.VALUE_BYTES, lease=lease)
+        self.assert_refused(ask(leader, "DELETE", f"/leases/{lease}"), 413, self.SHORT)
+
+    def test_doctor_shows_the_limit_and_a_kill(self):
+        node, = self.start_limited(256)
+
+        def findings():
+            command = [f"{node.build}/conure-launch", "doctor", "--data-dir", node.data]
+            output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+            return "".join(re.findall(r"^\[.\] memory .*\n", output, re.M))
+        self.assertRegex(findings(), r"GiB of memory are available\n\[\+\].* the node's limit is 256 MiB\n$")
+        pid = node.pid("storaged")
+        pathlib.Path(f"/proc/{pid}/oom_score_adj").write_text("1000")
+        subprocess.call([*self.group.prefix, sys.executable, "-c", "b'x' * (300 << 20)"])
+        if not self.figure("memory.oom_control", "oom_kill"):
+            self.skipTest("the machine has swap space")
+        wait_for("the end of storaged", lambda: not os.path.exists(f"/proc/{pid}"))
+        self.assertRegex(findings(), r"limit is 256 MiB\n\[!\].* the kernel has killed a process in the node's cgroup")
+
+
+class MinimalMemory(Memory):
+    """The 2 GiB that the manual requires."""
+
+    def test_largest_range(self):
+        self.delete_largest_range(*self.start_limited(2048), LIMIT, f"a request deletes at most {LIMIT} keys")
+
+    def test_largest_expiry(self):
+        node, = self.start_limited(2048)
+        lease = grant(node, "10s")
+        with renewing(node, lease):
+            fill(node, names(LIMIT, self.KEY_BYTES), self.VALUE_BYTES, lease=lease)
+            since = node.put("k", "v") + 1
+        with self.surviving(node):
+            wait_for("the expiry", lambda: ask(node, "GET", "/kv/k/000000".ljust(4 + self.KEY_BYTES, "x"))[0] == 404)
+            self.assertEqual(len(watch_etcd(node, since).events), LIMIT)
+        self.assertEqual(count(node), 0)
 
 
 if __name__ == "__main__":

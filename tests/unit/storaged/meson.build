@@ -62,6 +62,7 @@ names = [
   'history/test_versions',
   'tree/test_view',
   'serve/test_watches',
+  'store/test_large_commands',
   'store/test_work',
 ]
 if get_option('fault_points')
