@@ -260,7 +260,7 @@ static int writeback_push(int fd, struct file_writeback *writeback)
              last = writeback->sent[writeback->oldest].end;
     int code = file_layer->flush(fd, writeback->begin, writeback->end - writeback->begin,
                                  SYNC_FILE_RANGE_WRITE);
-    if (!code && last > first)
+    if (!code && last > first && !writeback->never_waits)
         code = file_layer->flush(fd, first, last - first, SYNC_FILE_RANGE_WAIT_BEFORE);
     writeback->sent[writeback->oldest].begin = writeback->begin;
     writeback->sent[writeback->oldest].end = writeback->end;

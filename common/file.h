@@ -79,6 +79,8 @@ struct file_writeback {
         uint64_t begin, end;
     } sent[FILE_WRITEBACK_CHUNKS - 1]; /* chunks that are being written; empty: none */
     unsigned oldest;                   /* index of the oldest of them */
+    /* Only one call learns of a failed write. With this, it is not file_writeback. */
+    bool never_waits;
 };
 int file_writeback(const char *point, int fd, struct file_writeback *writeback, uint64_t offset,
                    uint64_t bytes);

@@ -7,8 +7,9 @@
 #define LEASED_KEY_BYTES (LIMIT_DISK_RESERVE_BYTES / KEY_BUDGET_MIN)
 /* A node needs this and a quarter of its memory for everything but the delete. */
 #define OTHER_MEMORY_BYTES (96u << 20)
-/* A record may be in memory as a copied page, in the history, as a recent change, and as an event. */
-#define COPIES_IN_MEMORY 4u
+/* Changed pages need not stay in memory (store_limit_entry_memory). The keys do, as recent changes and
+ * as the events of a watch. */
+#define COPIES_IN_MEMORY 2u
 
 struct key_limits key_budget_limits(uint32_t budget)
 {
@@ -31,12 +32,11 @@ uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes)
     return budget;
 }
 
-/* The copied pages stay in memory until the next checkpoint, so a key needs as much as on the disk. */
 uint32_t key_budget_of_memory(uint64_t memory_bytes, uint64_t file_bytes)
 {
     uint64_t space = MAX(memory_bytes / 4 * 3, OTHER_MEMORY_BYTES) - OTHER_MEMORY_BYTES;
-    if (!memory_bytes || memory_bytes >= KEY_BUDGET_FULL_MEMORY_BYTES ||
-        (file_bytes && space / COPIES_IN_MEMORY >= file_bytes))
+    uint64_t key_bytes = space / COPIES_IN_MEMORY, keys = key_bytes / LIMIT_KEY_BYTES_CAP;
+    if (!memory_bytes || keys >= KEY_BUDGET_MAX || (file_bytes && key_bytes / 2 >= file_bytes))
         return KEY_BUDGET_MAX;
-    return (uint32_t)MAX(space / LEASED_KEY_BYTES, KEY_BUDGET_MIN);
+    return (uint32_t)MAX(keys / UNLEASED_FACTOR, KEY_BUDGET_MIN);
 }

@@ -16,8 +16,6 @@
 
 #define KEY_BUDGET_MIN LIMIT_LEASE_KEYS_MAX /* fits the reserve of a full disk */
 #define KEY_BUDGET_MAX LIMIT_BUDGET_KEYS_MAX
-/* So much memory never lowers the budget. The kernel keeps a part of a machine's 2 GiB. */
-#define KEY_BUDGET_FULL_MEMORY_BYTES (1800ull << 20)
 
 struct key_limits {
     uint32_t deleted, deleted_leased; /* by the ranges of one transaction */

@@ -285,6 +285,7 @@ int store_apply(struct store *store, const struct apply_entry *entry,
     struct command_result result = {0};
     buffer_clear(&store->txn_result, TXN_RESULT_KEEP_BYTES_MAX);
     pager_trim_verified(store->pager, 0);
+    store->spill_bytes = pager_unspilled_bytes(store->pager) + store->entry_bytes_max;
     uint64_t changes = store->memtable.changes;
     struct pager_task task = pager_begin_task(store->pager);
     int code = store->has_failed ? -EBADMSG : apply_entry(store, entry, index, &result);

@@ -65,7 +65,7 @@ static int delete_keys(struct apply *apply, const struct buffer *keys, uint64_t 
     for (; !code && reader.left; ++*count) {
         command.key = wire_get_blob(&reader, LIMIT_KEY_BYTES_CAP, &command.key_bytes);
         code = apply_key_command(apply, &command, &result);
-        pager_trim_verified(apply->store->pager, 0);
+        store_after_delete(apply->store);
     }
     return code;
 }

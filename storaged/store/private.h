@@ -73,6 +73,8 @@ struct store {
     bool needs_space;         /* an entry waits until a checkpoint has freed pages */
     uint64_t disk_free_bytes; /* when it was determined last, which is not done for each entry */
     bool has_failed;          /* store_end_change */
+    uint64_t entry_bytes_max; /* store_limit_entry_memory */
+    uint64_t spill_bytes;     /* the same, plus the dirty pages from before this entry */
     struct compact compact;
     bool moved;              /* compaction has advanced since the last checkpoint began */
     uint64_t moved_bytes;    /* of the pages that it has copied since then */
@@ -104,6 +106,8 @@ void store_note_progress(struct store *store);
 /* The same at a point where neither the loop nor its callers use a page that they have read, so that
  * those pages can be released (pager_trim_verified). */
 void store_next_round(struct store *store);
+/* The same after a loop has deleted a key. Also keeps its changed pages within `spill_bytes`. */
+void store_after_delete(struct store *store);
 /* For a loop that deletes many keys in their order (struct tree_trails). */
 void store_use_trails(struct store *store, bool is_on);
 /* The leaves that change when so many leased keys are deleted. */

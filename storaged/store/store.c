@@ -5,6 +5,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
+#include "common/memory_limit.h"
 #include "proto/hello.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
@@ -161,6 +162,7 @@ int store_open(struct store **ret_store, const char *path, struct error *error)
     }
     store->history = history_new(store->applied_index);
     store_limit_history(store, LIMIT_HISTORY_BYTES_DEFAULT, 0);
+    store_limit_entry_memory(store, memory_limit_bytes() / STORE_ENTRY_MEMORY_SHARE);
     code = store_open_history(store, error);
     if (code)
         store_close(store);
@@ -174,6 +176,7 @@ int store_reopen(struct store *store, const char *path, struct pager **ret_old, 
     struct store fresh = {.replacements = store->replacements + 1,
                           .checkpoints = store->checkpoints,
                           .must_use_memtable = store->must_use_memtable,
+                          .entry_bytes_max = store->entry_bytes_max,
                           .history = store->history,
                           .recorder = store->recorder,
                           .txn_result = store->txn_result,
@@ -242,6 +245,18 @@ void store_next_round(struct store *store)
 {
     store_note_progress(store);
     pager_trim_verified(store->pager, 0);
+}
+
+void store_after_delete(struct store *store)
+{
+    pager_trim_verified(store->pager, 0);
+    if (pager_unspilled_bytes(store->pager) > store->spill_bytes && !pager_spill(store->pager))
+        store->spill_bytes = UINT64_MAX;
+}
+
+void store_limit_entry_memory(struct store *store, uint64_t bytes)
+{
+    store->entry_bytes_max = store->spill_bytes = bytes;
 }
 
 /* Old trails are forgotten, because their pages may have left the memory. */

@@ -31,6 +31,7 @@
 #define STORE_FULL_SHARE 4u
 #define STORE_FULL_BYTES_MIN (2 * STORE_CHECKPOINT_BYTES_MIN)
 #define STORE_FULL_BYTES_MAX (2 * STORE_CHECKPOINT_BYTES_MAX)
+#define STORE_ENTRY_MEMORY_SHARE 16u /* the default of store_limit_entry_memory */
 /* A checkpoint also begins when a compaction has moved this much, so that the moved pages need little
  * memory and do not make new entries wait. */
 #define STORE_MOVED_BYTES_SOFT (8u << 20)
@@ -175,6 +176,9 @@ int store_reserve(struct store *store, uint64_t bytes, uint64_t entries);
 void store_note_change(struct store *store);
 /* So many pages have changed that entries must wait for the checkpoint. */
 bool store_is_full(const struct store *store);
+/* No checkpoint can begin within an entry. So if a large delete changes more pages than fit so many
+ * bytes, it writes the others ahead of the checkpoint (pager_spill). */
+void store_limit_entry_memory(struct store *store, uint64_t bytes);
 bool store_wants_checkpoint(const struct store *store);
 /* Whether a checkpoint has something to do: write entries or moved pages, free pages, truncate the
  * file, or try again to grow it on a full disk. */

@@ -32,15 +32,19 @@ void frames_add(struct frame_list *list, struct frame *frame)
     list->frames[list->count++] = frame;
 }
 
-void pager_forget_frame(struct pager *pager, uint64_t number)
+void pager_forget_frame(struct pager *pager, uint64_t number, uint32_t pages)
 {
+    pager->dirty_bytes -= (uint64_t)pages * PAGE_BYTES;
+    if (!pager->frames[number]) {
+        pager->spilled_bytes -= (uint64_t)pages * PAGE_BYTES;
+        return;
+    }
     struct frame *frame = frame_of(pager->frames[number]);
     struct frame *last = pager->made.frames[--pager->made.count];
     assert(frame->number == number);
     pager->made.frames[frame->position] = last;
     last->position = frame->position;
     pager->frames[number] = NULL;
-    pager->dirty_bytes -= (uint64_t)frame->pages * PAGE_BYTES;
     frame_release(pager, frame);
 }
 
@@ -129,10 +133,17 @@ bool pager_needs_disk(struct pager *pager, struct page_ref ref)
     return is_mapped && !pager_find_verified(pager, ref) && !pager_is_cached(pager, ref.number, 1);
 }
 
-/* Whether the plain run is within the file or, if it has not been committed yet, in a frame. */
+static bool is_written(const struct pager *pager, struct page_ref ref)
+{
+    return ref.transaction <= pager->committed ||
+           (ref.transaction <= pager->spilled_transaction && ref.number < pager->freemap.pages &&
+            !pager->frames[ref.number]);
+}
+
+/* Whether the plain run is within the file or, if it has not been written yet, in a frame. */
 static bool value_exists(struct pager *pager, struct page_ref ref, uint32_t pages)
 {
-    if (ref.transaction <= pager->committed)
+    if (is_written(pager, ref))
         return ref.number >= PAGE_METAS && ref.transaction && pages &&
                pager_contains(pager, ref.number, pages);
     uint8_t *bytes = ref.number < pager->freemap.pages ? pager->frames[ref.number] : NULL;
@@ -146,7 +157,7 @@ const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t
     if (!value_exists(pager, ref, page_plain_run_of_bytes(bytes)))
         return pager_set_damage(pager, ref.number,
                                 "it is not the run of the value that refers to it");
-    if (ref.transaction > pager->committed)
+    if (!is_written(pager, ref))
         return pager->frames[ref.number];
     if (pager->scout && !scout_finds(pager, ref.number, page_plain_run_of_bytes(bytes)))
         return NULL;
@@ -438,7 +449,7 @@ void pager_drop(struct pager *pager, struct page_ref ref, uint32_t pages)
     if (views_hold(pager, ref, pages))
         return;
     if (ref.transaction >= pager->build_first) { /* not in a meta page, and not being written */
-        pager_forget_frame(pager, ref.number);
+        pager_forget_frame(pager, ref.number, pages);
         freemap_make_reusable(&pager->freemap, ref.number, pages);
     } else {
         freemap_defer(&pager->freemap, ref.number, pages, pager->build);
@@ -458,6 +469,11 @@ uint64_t pager_seal_transaction(struct pager *pager)
 uint64_t pager_dirty_bytes(const struct pager *pager)
 {
     return pager->dirty_bytes;
+}
+
+uint64_t pager_unspilled_bytes(const struct pager *pager)
+{
+    return pager->dirty_bytes - pager->spilled_bytes;
 }
 
 uint64_t pager_frozen_bytes(const struct pager *pager)

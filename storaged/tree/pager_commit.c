@@ -11,8 +11,12 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define RELEASE_PAGES 16u /* released in the free map in the time that one frame takes */
+#define RELEASE_PAGES 16u   /* released in the free map in the time that one frame takes */
+#define SPILLED_FRAMES 512u /* in one call */
+/* Page faults wait while the file is truncated, which takes about a second for each GiB. */
+#define TRUNCATED_PAGES ((32u << 20) / PAGE_BYTES) /* in one call */
 
 /* The run itself may make the file longer. */
 static uint32_t free_map_run(uint64_t pages)
@@ -83,6 +87,7 @@ void pager_freeze(struct pager *pager, struct meta *meta)
     meta_encode(frozen->meta_page, meta);
 
     frozen->made = pager->made;
+    frozen->spill_code = pager->spill_code;
     frozen->bytes = pager->dirty_bytes;
     frozen->transaction = pager->transaction;
     frozen->pages = pager->freemap.pages;
@@ -94,7 +99,7 @@ void pager_freeze(struct pager *pager, struct meta *meta)
     frozen->written = false;
     pager->made = (struct frame_list){0};
     pager->has_new_pages = false;
-    pager->dirty_bytes = 0;
+    pager->dirty_bytes = pager->spilled_bytes = 0;
     pager->transaction++;
     pager->build_first = pager->transaction;
     pager->build++;
@@ -162,10 +167,9 @@ static int piece_add(struct pager *pager, struct piece *piece, struct frame *fra
 
 /* Writes in pieces, each of which is flushed, because raftd's log is on the same disk and its syncs
  * would have to wait for one large write. */
-static int pager_write_pages(struct pager *pager)
+static int pager_write_pages(struct pager *pager, const struct frame_list *made, bool may_wait)
 {
-    const struct frame_list *made = &pager->frozen.made;
-    struct piece piece = {0};
+    struct piece piece = {.flow.never_waits = !may_wait};
     int code = 0;
     qsort(made->frames, made->count, sizeof(struct frame *), compare_frames);
     for (size_t i = 0; i < made->count && !code; i++) {
@@ -216,6 +220,30 @@ int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve)
     return file_lacks_space(code) && has_space ? 0 : code;
 }
 
+/* A wait for the disk could take the error of a write away from the sync of the frozen transaction. */
+bool pager_spill(struct pager *pager)
+{
+    size_t kept = pager->made.count - MIN(pager->made.count, SPILLED_FRAMES);
+    struct frame_list last = {pager->made.frames + kept, .count = pager->made.count - kept};
+    if (pager_reserve(pager, 0, false) || pager->freemap.pages > pager->file_pages)
+        return false;
+    int code = pager_write_pages(pager, &last, false);
+    if (code) {
+        pager->spill_code = file_lacks_space(code) ? pager->spill_code : code;
+        for (size_t i = 0; i < last.count; i++) /* they have been sorted */
+            last.frames[i]->position = kept + i;
+        return false;
+    }
+    pager->spilled_transaction = pager_seal_transaction(pager);
+    while (pager->made.count > kept) {
+        struct frame *frame = pager->made.frames[--pager->made.count];
+        pager->spilled_bytes += (uint64_t)frame->pages * PAGE_BYTES;
+        pager->frames[frame->number] = NULL;
+        frame_release(pager, frame);
+    }
+    return true;
+}
+
 void pager_set_tight(struct pager *pager, bool is_tight)
 {
     pager->is_tight = is_tight;
@@ -234,11 +262,14 @@ bool pager_may_shrink(const struct pager *pager)
 static int pager_truncate(struct pager *pager)
 {
     struct frozen *frozen = &pager->frozen;
-    if (!frozen->truncated_pages)
-        return 0;
-    int code = file_resize("tree.shrink", pager->fd, frozen->truncated_pages * PAGE_BYTES);
-    if (!code)
-        frozen->file_pages = frozen->truncated_pages;
+    int code = 0;
+    while (!code && frozen->truncated_pages && frozen->file_pages > frozen->truncated_pages) {
+        uint64_t pages =
+            frozen->file_pages - MIN(frozen->file_pages - frozen->truncated_pages, TRUNCATED_PAGES);
+        code = file_resize("tree.shrink", pager->fd, pages * PAGE_BYTES);
+        if (!code)
+            frozen->file_pages = pages;
+    }
     return code;
 }
 
@@ -261,11 +292,13 @@ int pager_write(struct pager *pager)
     struct frozen *frozen = &pager->frozen;
     int code = fault_check("tree.write"); /* one fault point for the whole transaction */
     if (!code)
+        code = frozen->spill_code;
+    if (!code)
         code = pager_write_found_meta(pager);
     if (!code) /* usually has been done by pager_reserve */
         code = grow_file(pager, &frozen->file_pages, frozen->pages);
     if (!code)
-        code = pager_write_pages(pager);
+        code = pager_write_pages(pager, &frozen->made, true);
     if (!code)
         code = file_code_of_sync(file_sync("tree.page.sync", pager->fd));
     if (code)

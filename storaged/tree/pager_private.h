@@ -62,6 +62,7 @@ struct frozen {
     /* The writer thread sorts it, so nobody else reads it until `written`. */
     struct frame_list made;
     uint64_t bytes;
+    int spill_code;
     uint64_t pages;           /* length of the file according to the meta page */
     uint64_t file_pages;      /* real length of the file after it grew */
     uint64_t truncated_pages; /* truncate the file to this length at the end; 0: do not */
@@ -109,6 +110,9 @@ struct pager {
     struct slab *slabs_free; /* those without used frames, kept for the next pages */
     struct slab *slabs_idle; /* the same, but not needed since pager_mark_memory */
     uint64_t dirty_bytes;
+    uint64_t spilled_bytes;       /* the part of them that has no frames (pager_spill) */
+    uint64_t spilled_transaction; /* pages of later ones have frames */
+    int spill_code;               /* of a failed write, which fails the commit (invariant 7) */
     struct frozen frozen;
     struct view *views; /* newest first */
     unsigned views_count;
@@ -136,8 +140,8 @@ const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char
 bool pager_contains(struct pager *pager, uint64_t number, uint32_t run);
 void frames_add(struct frame_list *list, struct frame *frame);
 struct frame *frame_of(uint8_t *bytes);
-/* Releases the frame of a page that no view and no meta page reaches. */
-void pager_forget_frame(struct pager *pager, uint64_t number);
+/* Releases the frame of a page or run that no view and no meta page reaches. */
+void pager_forget_frame(struct pager *pager, uint64_t number, uint32_t pages);
 void pager_guard(struct pager *pager);
 void pager_unguard(struct pager *pager);
 

@@ -124,7 +124,7 @@ static void held_release(struct pager *pager, const struct held *run)
 {
     /* Not in a meta page, and not being written. */
     if (run->ref.transaction >= pager->build_first) {
-        pager_forget_frame(pager, run->ref.number);
+        pager_forget_frame(pager, run->ref.number, run->pages);
         freemap_make_reusable(&pager->freemap, run->ref.number, run->pages);
     } else if (run->build < pager->committed_build) {
         freemap_make_reusable(&pager->freemap, run->ref.number, run->pages);

@@ -371,7 +371,7 @@ class Memory(Case):
 
 
 class SmallMemory(Memory):
-    DELETED, LEASED = 24576, 6144
+    DELETED, LEASED = 49152, 12288
     SHORT = f"at most {DELETED} keys, or {LEASED} leased keys, while a member is short of disk space or memory"
 
     def test_largest_range(self):
@@ -441,6 +441,18 @@ class MinimalMemory(Memory):
             wait_for("the expiry", lambda: ask(node, "GET", "/kv/k/000000".ljust(4 + self.KEY_BYTES, "x"))[0] == 404)
             self.assertEqual(len(watch_etcd(node, since).events), LIMIT)
         self.assertEqual(count(node), 0)
+
+    def test_largest_revocation_of_scattered_keys(self):
+        """Each key shares its leaf with one that stays."""
+        node, = self.start_limited(2048)
+        keys, lease = names(2 * LIMIT, self.KEY_BYTES), grant(node)
+        for first in range(0, len(keys), 1000):
+            puts = [{"put": {"key": key, "value": "v" * self.VALUE_BYTES} | ({"lease": lease} if i % 2 else {})}
+                    for i, key in enumerate(keys[first:first + 1000])]
+            self.assertEqual(ask(node, "POST", "/txn", {"then": puts})[0], 200)
+        with self.surviving(node):
+            self.assertEqual(ask(node, "DELETE", f"/leases/{lease}")[0], 200)
+        self.assertEqual(count(node), LIMIT)
 
 
 if __name__ == "__main__":

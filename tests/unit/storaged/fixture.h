@@ -57,6 +57,8 @@ UNUSED static struct store *open_store(void)
         pager_begin_plain_runs(store_pager(store));
     if (getenv("CONURE_MEMTABLE"))
         store_use_memtable(store);
+    if (getenv("CONURE_SPILL"))
+        store_limit_entry_memory(store, 0);
     return store;
 }
 

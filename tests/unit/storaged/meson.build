@@ -60,6 +60,7 @@ names = [
   'tree/test_tree',
   'store/test_verify',
   'history/test_versions',
+  'tree/test_spill',
   'tree/test_view',
   'serve/test_watches',
   'store/test_large_commands',
@@ -110,11 +111,11 @@ endforeach
 model_names = ['test_change_log', 'test_change_times', 'test_eval', 'test_failed_reads', 'test_random_scans', 'test_store', 'test_transaction', 'test_view']
 foreach name : programs.keys()
   if name in ['test_archive_model', 'test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
-              'test_memory', 'test_pager', 'test_ranges', 'test_rot', 'test_slow_clients', 'test_text_search', 'test_tree']
+              'test_memory', 'test_pager', 'test_ranges', 'test_rot', 'test_slow_clients', 'test_spill', 'test_text_search', 'test_tree']
     continue
   endif
   test(name + '_memtable', programs[name], suite: name in model_names ? ['unit', 'storaged', 'thorough'] : ['nightly', 'memtable'], timeout: 600,
-    env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
+    env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1', 'CONURE_SPILL': '1'})
 endforeach
 test('test_archive_model_nightly', programs['test_archive_model'], suite: ['nightly', 'models'], timeout: 1800,
   env: {'CK_TIMEOUT_MULTIPLIER': '30', 'CONURE_NIGHTLY': '1'})

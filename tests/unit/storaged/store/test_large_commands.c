@@ -136,9 +136,9 @@ START_TEST(test_memory_lowers_the_key_budget)
     static const struct {
         uint64_t memory_mib, file_mib;
         uint32_t budget;
-    } rows[] = {{0, 9000, 262144},  {1, 1, 1024},         {128, 1, 1024},      {256, 0, 6144},
-                {256, 24, 262144},  {256, 25, 6144},      {1024, 168, 262144}, {1024, 169, 43008},
-                {1799, 900, 80208}, {1800, 9000, 262144}, {2048, 0, 262144}};
+    } rows[] = {{0, 9000, 262144}, {1, 1, 1024},        {128, 1, 1024},    {256, 0, 12288},
+                {256, 24, 262144}, {256, 25, 12288},    {512, 72, 262144}, {512, 73, 36864},
+                {810, 900, 65472}, {811, 9000, 262144}, {2048, 0, 262144}};
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++)
         ck_assert_uint_eq(key_budget_of_memory(rows[i].memory_mib << 20, rows[i].file_mib << 20),
                           rows[i].budget);

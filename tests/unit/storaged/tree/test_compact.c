@@ -71,6 +71,35 @@ START_TEST(test_compact_file_shrinks_after_mass_deletes)
 }
 END_TEST
 
+static uint64_t longest_cut_bytes;
+
+static int note_cut(int fd, uint64_t bytes)
+{
+    uint64_t length_bytes = (uint64_t)file_pages() * PAGE_BYTES;
+    if (length_bytes > bytes + longest_cut_bytes)
+        longest_cut_bytes = length_bytes - bytes;
+    return file_layer_system.resize(fd, bytes);
+}
+
+START_TEST(test_compact_truncates_in_steps)
+{
+    struct file_layer layer = file_layer_system;
+    layer.resize = note_cut;
+    enter_folder();
+    struct store *store = open_store_without_history();
+    ck_assert_int_eq(store_reserve(store, 100 << 20, 1), 0);
+    (void)put(store, "a", 1, "b", 1);
+    file_layer = &layer;
+    write_until_idle(store);
+    file_layer = &file_layer_system;
+    ck_assert_uint_eq(longest_cut_bytes, 32 << 20);
+    ck_assert(file_pages() < 1000);
+    store_close(store);
+    check_clean();
+    leave_folder();
+}
+END_TEST
+
 /* A round in a large file needs more checkpoints than usually follow the last entry. */
 START_TEST(test_compact_finishes_a_round_of_many_commits)
 {
@@ -217,7 +246,7 @@ END_TEST
 
 UNIT_MAIN("compact", test_compact_scouts_only_the_leaves_of_a_step,
           test_compact_moves_large_values_in_small_steps_and_checkpoints,
-          test_compact_file_shrinks_after_mass_deletes,
+          test_compact_file_shrinks_after_mass_deletes, test_compact_truncates_in_steps,
           test_compact_finishes_a_round_of_many_commits,
           test_compact_does_not_disturb_writes_and_views,
           test_compact_useless_rounds_delay_the_next_one)
