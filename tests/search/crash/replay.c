@@ -555,12 +555,13 @@ static bool is_of_file(struct replay *replay, struct choice *choice)
 
 static bool is_in_folder(struct replay *replay, struct choice *choice)
 {
+    if (choice->kind != CHOICE_NAME) /* `block` is no event */
+        return false;
     const char *folder = replay->disk->events[replay->event].name;
     const char *name = replay->disk->events[choice->block].name;
     const char *slash = strchr(name, '/');
     size_t length = slash ? (size_t)(slash - name) : 0;
-    return choice->kind == CHOICE_NAME && strlen(folder) == length &&
-           !strncmp(name, folder, length);
+    return strlen(folder) == length && !strncmp(name, folder, length);
 }
 
 static void on_sync(struct replay *replay, unsigned file)
