@@ -6,6 +6,7 @@
 #include <sys/sysinfo.h>
 
 #define GROUP_BYTES 1024u
+#define AMPLE_MIB 1800u /* the kernel keeps a part of a machine's 2 GiB */
 #define VERSION_1 "/sys/fs/cgroup/memory"
 #define VERSION_2 "/sys/fs/cgroup"
 
@@ -78,4 +79,10 @@ uint64_t memory_limit_bytes(void)
     if (!bytes)
         bytes = memory_group_of(0).limit_bytes;
     return bytes;
+}
+
+uint64_t memory_limit_scale(uint64_t bytes)
+{
+    uint64_t mib = memory_limit_bytes() >> 20;
+    return mib < AMPLE_MIB ? bytes * mib / 2048 : bytes;
 }

@@ -1,6 +1,7 @@
 #include "storaged/history/recent.h"
 
 #include "common/buffer.h"
+#include "common/memory_limit.h"
 #include "proto/reads/watch.h"
 
 #include <stdlib.h>
@@ -98,7 +99,7 @@ static void update_extra(struct history *history, const struct change *change, b
         history->deleted_bytes += sizeof(struct history_change) + change->key.length;
     if (history->deleted_bytes < HISTORY_BYTES_MAX / 4)
         return;
-    uint64_t bytes = MIN(2 * history->deleted_bytes, HISTORY_EXTRA_BYTES_MAX);
+    uint64_t bytes = MIN(2 * history->deleted_bytes, memory_limit_scale(HISTORY_EXTRA_BYTES_MAX));
     history->extra.bytes = MAX(history->extra.bytes, bytes);
     history->extra.index = change->revision;
     history->extra.until_ms = change->time_ms + HISTORY_EXTRA_MS;

@@ -12,7 +12,8 @@
 #define HISTORY_BYTES_MAX (8u << 20)
 #define HISTORY_CHANGES_MAX 65536u /* a power of two */
 /* Watchers need many calls to read a large delete, while further changes arrive. So it raises the limit
- * by twice its size, up to HISTORY_EXTRA_BYTES_MAX, until it is dropped or this time is over. */
+ * by twice its size, up to HISTORY_EXTRA_BYTES_MAX (memory_limit_scale), until it is dropped or this
+ * time is over. */
 #define HISTORY_EXTRA_MS 60000u
 #define HISTORY_EXTRA_BYTES_MAX (320u << 20)
 

@@ -3,6 +3,7 @@
 #include "storaged/store/private.h"
 
 #include "common/limits.h"
+#include "common/memory_limit.h"
 #include "proto/message.h"
 #include "storaged/history/range.h"
 #include "storaged/store/lineage.h"
@@ -110,10 +111,8 @@ static uint64_t store_dirty_bytes_max(const struct store *store, uint64_t limit,
 
 static uint64_t share_within(uint64_t bytes, uint64_t share, uint64_t min, uint64_t max)
 {
-    bytes /= share;
-    if (bytes < min)
-        return min;
-    return bytes < max ? bytes : max;
+    max = memory_limit_scale(max);
+    return MAX(min, MIN(bytes / share, max));
 }
 
 _Static_assert(STORE_CHECKPOINT_SHARE > 3 * COMPACT_SHARE,

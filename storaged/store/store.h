@@ -18,7 +18,7 @@
 
 /* A checkpoint begins when the changed pages exceed 1/STORE_CHECKPOINT_SHARE of the used pages. If
  * they exceed 1/STORE_FULL_SHARE, new entries must wait until it is written (BUSY). Both limits
- * have a minimum and a maximum.
+ * have a minimum and a maximum, which is lower with little memory (memory_limit_scale).
  *
  * In a large store, a higher limit saves writes: random keys change one leaf each, but the branches
  * above them are written only once (with 10 million keys, 1.5 pages per write at the minimum, 1.1

@@ -393,6 +393,18 @@ class SmallMemory(Memory):
             steps = collections.Counter(revision for _, revision in watch_http(node, since, 3 * self.LEASED))
         self.assertEqual((list(steps.values()), count(node)), ([self.LEASED] * 3, 0))
 
+    def test_small_writes_and_the_largest_ranges_in_a_large_file(self):
+        """With more memory, its memtable and its changed pages could have 256 MiB each."""
+        node, = self.start_limited(256)
+        with self.surviving(node):
+            for number in range(2200):
+                node.put(f"large/{number}", "v" * 1_000_000)
+            fill(node, [f"small/{number:06}" for number in range(100_000)], 1500)
+            for top in "a", "b":
+                fill(node, [f"{top}/{key}" for key in names(self.DELETED, self.KEY_BYTES - 2)], self.VALUE_BYTES)
+            for top in "a", "b":
+                self.assertEqual(json.loads(ask(node, "DELETE", f"/kv?prefix={top}/")[1])["deleted"], self.DELETED)
+
     def test_small_store_keeps_the_limit(self):
         node, = self.start_limited(256)
         lease = grant(node)
