@@ -31,7 +31,7 @@ from support.lib.ports import free_ports
 from support.lib.process import Process
 from support.lib.timing import wait_for
 
-STEPS = ("load", "renew", "reboot", "serve", "scrub", "join", "backup", "delete", "shrink", "salvage", "restore")
+STEPS = ("load", "renew", "reboot", "serve", "scrub", "join", "delete", "shrink", "backup", "salvage", "restore")
 WITH_WRITER = ("load", "renew", "serve", "scrub", "join", "backup", "delete", "shrink")
 OBJECT_BYTES = 11 << 10  # the mean
 PARTS, ATTEMPTS = 20, 5  # of the load and of the deletes, and for each part
@@ -197,7 +197,6 @@ class Life(scale.Life):
                 self.node.shell("remove", new.name)
             self.store.nodes.pop().kill()
             new.close()
-            shutil.rmtree(new.data, ignore_errors=True)
         expect(self.node.voters(), 1, "voters after the removal")
 
     def backup(self) -> Step:
@@ -302,6 +301,9 @@ class Life(scale.Life):
                 row |= list(self.ask(self.writer, "stop writer"))[-1]
                 self.renewals += row["writes"]
         self.writer.close()
+        if (self.folder / "n1").exists():  # deleting a large file stalls all syncs on its disk, also the writer's
+            shutil.rmtree(self.folder / "n1")
+            os.sync()
         if whole["oom_kills"] or daemons.keys() - self.node.pids().keys():
             row.setdefault("error", "a process has ended")
         return row | {"oom_kills": whole["oom_kills"], "share": row["objects"] / self.objects,
