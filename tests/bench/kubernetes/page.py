@@ -1,4 +1,4 @@
-"""Writes a run into the manual: the marked parts of the performance page and of the README, the chart, and the data."""
+"""Publishes a run: the marked parts of the README, the performance page and RESULTS.md, the chart, and the data."""
 import pathlib
 import re
 import statistics
@@ -10,7 +10,7 @@ from method import Row, Run
 from report import cell, number
 
 PAGE, CHART, README = "deploy/docs/performance.md", "deploy/docs/kubernetes.svg", "README.md"
-DATA = "tests/bench/kubernetes/results.json"
+TABLES, DATA = "tests/bench/RESULTS.md", "tests/bench/kubernetes/results.json"
 STORES = ("conure", "etcd")
 WARM = ("cluster", "small")
 COLD = (("cold", "ready_s", "from the start until ready, s"),
@@ -142,15 +142,23 @@ def verdict(run: Run, machine: method.Machine) -> str:
         else f"{other} is faster at every workload.")
 
 
+def imitated_summary(run: Run, cores: int) -> str:
+    rows = [row for machine in method.IMITATED if machine.cores == cores for row in large_rows(run, machine).values()]
+    weakest, lost = min(rows, key=ratio), sum(ratio(row) < 1 for row in rows)
+    name = weakest["workload"].split(";")[0]
+    return (f"- {cores} cores, imitated with CPU quotas: {number(ratio(weakest))} to {number(max(map(ratio, rows)))}."
+            + (f" **etcd is faster in {lost} of {len(rows)} cases,** most at \"{name}\"." if lost else ""))
+
+
 def summary(run: Run) -> str:
+    """One line for each size of machine, with its weakest ratio."""
     rows = rows_of(run, *WARM) + [row for machine in method.REAL for row in large_rows(run, machine).values()]
-    weakest = min(rows, key=ratio)
     cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
-    return (f"- Median throughput: {cluster} times etcd {run['about']['etcd']} on three nodes with "
-            f"TLS, {small} times on one node.\n"
-            f"- Weakest result: {number(ratio(weakest))} times "
-            f"({weakest['workload']}; {title(weakest)}).\n"
-            + "\n".join(verdict(run, machine) for machine in method.IMITATED))
+    return "\n".join([
+        f"Throughput of Kubernetes' requests, as a multiple of etcd {run['about']['etcd']}'s ([method]({PAGE})):\n",
+        f"- {run['about']['machine'].split(' (')[0]}, measured: median {cluster} on three nodes with TLS, "
+        f"{small} on one node; weakest {number(min(map(ratio, rows)))}.",
+        *(imitated_summary(run, cores) for cores in sorted({machine.cores for machine in method.IMITATED}))])
 
 
 def versions(about: Row) -> str:
@@ -168,10 +176,12 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
                f"machines, {options['large_rounds']} of {options['large_seconds']:g} s. The reboot has "
                f"{options['cold_rounds']}. `{DATA}` has every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
+        "verdicts": "\n".join(verdict(run, machine) for machine in method.IMITATED),
+        "files": files_table(rows_of(run, "files")),
+    }, TABLES: {
         **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
         **{setup: phase_table(run, setup) for setup in PHASES},
         **large_tables(run),
-        "files": files_table(rows_of(run, "files")),
         "losses": table("Apart from file sizes and imitated machines, etcd won rounds of these figures:",
                         ["figure", "rounds that etcd won", "ConureDB, median", "etcd, median"], lost)
         if lost else "Apart from file sizes and imitated machines, etcd won no round."}}
@@ -192,7 +202,7 @@ def render(run: Run, root: pathlib.Path) -> dict[str, str]:
     for file, marked in parts(run).items():
         texts[file] = (root / file).read_text(encoding="utf-8")
         for name, part in marked.items():
-            texts[file] = replace(texts[file], name, f"\n{part}\n" if file == PAGE else part)
+            texts[file] = replace(texts[file], name, part if file == README else f"\n{part}\n")
     return texts
 
 

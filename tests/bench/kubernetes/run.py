@@ -382,7 +382,8 @@ def main() -> int:
         if options.partial:
             run = method.merge(json.loads((ROOT / page.DATA).read_text()), run)
         problems = page.publish(run, ROOT)
-        print("\nThe page is unchanged:" if problems else f"\nWrote {page.PAGE} {page.CHART} {page.README} {page.DATA}")
+        written = " ".join((page.PAGE, page.CHART, page.README, page.TABLES, page.DATA))
+        print("\nThe page is unchanged:" if problems else f"\nWrote {written}")
     for problem in problems:
         print(problem)
     return int(bool(problems))

@@ -106,7 +106,7 @@ class Writer(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.root)
         for file in page.PAGE, page.DATA:
             (self.root / file).parent.mkdir(parents=True)
-        for file in page.PAGE, page.README:
+        for file in page.PAGE, page.README, page.TABLES:
             shutil.copy(ROOT / file, self.root / file)
 
     def files(self):
@@ -121,8 +121,8 @@ class Writer(unittest.TestCase):
                      "| get (3 nodes, TLS, 50,000 objects): requests per second | 1 of 5 | 300 | 100 |\n"
                      "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
                      "| get; 1 connection: requests per second | 5 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
-            self.assertIn(text, files[page.PAGE])
-        self.assertRegex(files[page.README], r"3.00 times etcd 3.5 .* 2.00 times on one .*\n.* 0.40 times \(list;")
+            self.assertIn(text, files[page.TABLES])
+        self.assertRegex(files[page.README], r"etcd 3.5's .*\n\n- 2 cores, .* 3.00 on three .* 2.00 on one .* 0.40\.")
         self.assertEqual(json.loads(files[page.DATA])["rows"], self.made_up["rows"])
         page.publish(self.made_up, self.root)
         self.assertEqual(self.files(), files)
@@ -131,7 +131,8 @@ class Writer(unittest.TestCase):
         get, *_, idle, writing, _ = (each["stores"]["conure"] for each in self.made_up["rows"])
         get["cpu_us"], idle["pss_mib"], writing["daily_gb"] = [15, 15, 60, 6, 15], [40] * 5, [8, 8, 8, 31, 32]
         self.made_up["rows"].append(file_row("100 bytes, 90% deleted", conure=40, short=3, etcd=4))
-        lines = page.render(self.made_up, self.root)[page.PAGE].splitlines()
+        texts = page.render(self.made_up, self.root)
+        lines = (texts[page.PAGE] + texts[page.TABLES]).splitlines()
         for line in ("| idle: memory, MiB | 40.0 (40.0–40.0) | 30.0 (30.0–30.0) |",
                      "| 100 bytes, 90% deleted | 3.00 | 4.00 | 40.0 (10.0×) | 3.00 (0.75×) |",
                      "| get (3 nodes, TLS, 50,000 objects): CPU time per request, µs | 1 of 5 | 15.0 | 30.0 |",
@@ -141,7 +142,10 @@ class Writer(unittest.TestCase):
 
     def test_summary_names_the_losses_on_large_machines(self):
         self.made_up["rows"].append(row("large", "list; 8 cores, 8 connections", [70] * 5))
-        self.assertEqual(page.summary(self.made_up).splitlines()[-3:], [
+        self.assertEqual(page.summary(self.made_up).splitlines()[-2:], [
+            "- 4 cores, imitated with CPU quotas: 4.00 to 4.00.",
+            '- 8 cores, imitated with CPU quotas: 0.50 to 4.00. **etcd is faster in 2 of 3 cases,** most at "get".'])
+        self.assertEqual(page.parts(self.made_up)[page.PAGE]["verdicts"].splitlines(), [
             "- Imitated 4 cores, 8 connections: 4.00 to 4.00 times. ConureDB is faster at every workload.",
             "- Imitated 8 cores, 8 connections: 0.70 to 4.00 times. etcd is faster at list; ConureDB at the other 1.",
             "- Imitated 8 cores, 1 connection: 0.50 to 0.50 times. etcd is faster at every workload."])
@@ -175,7 +179,7 @@ class Writer(unittest.TestCase):
         self.assertEqual(page.publish(merged(), self.root), [])
         for text in ("ConureDB 1.0 and etcd 3.5, on 2 cores.\nThe setup `cold` has its own run: ConureDB 1.1 and",
                      "| cold: objects listed per second | 777 ", "| get | 300<br>"):
-            self.assertIn(text, self.files()[page.PAGE])
+            self.assertIn(text, self.files()[page.PAGE] + self.files()[page.TABLES])
         self.assertEqual(len(json.loads(self.files()[page.DATA])["rows"]), len(self.made_up["rows"]))
 
     def test_manual_shows_the_published_run(self):

@@ -8,6 +8,7 @@ which has neither Landlock nor seccomp, and keeps this machine's memory ordering
 """
 import os
 import pty
+import re
 import select
 import shutil
 import subprocess
@@ -208,7 +209,9 @@ CHECKS = {name[len("check_"):]: check for name, check in globals().items() if na
 
 
 def fill(root):
-    shutil.copy(SOURCE / "README.md", root)
+    # The root has no etcdctl, so check_processes asks the etcd port.
+    readme = re.sub(r"^\$ etcdctl [^$`]*", "", (SOURCE / "README.md").read_text(encoding="utf-8"), flags=re.MULTILINE)
+    (root / "README.md").write_text(readme, encoding="utf-8")
     shutil.copy(next(Path("/").glob("lib/terminfo/x/xterm"), "/usr/share/terminfo/x/xterm"), root)
     for architecture in bare_root.ARCHITECTURES:
         archive, = SOURCE.glob(f"build-archive/conuredb-*-{architecture}.tar.gz")

@@ -16,9 +16,9 @@ inside() {
     ln -s /usr/bin/* path/
     rm path/apt* path/dpkg*
     PATH=/source/path sh deploy/run.sh --version
-    export PYTHONPATH=tests
+    export PYTHONPATH=tests ETCDCTL_API=3
     python3 tests/system/docs/examples.py build README.md
-    ETCDCTL_API=3 python3 tests/system/docs/examples.py build deploy/docs/etcd.md # gRPC
+    python3 tests/system/docs/examples.py build deploy/docs/etcd.md # gRPC
 }
 
 if [ "${1:-}" = inside ]; then

@@ -6,9 +6,10 @@ usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT
 An example is a block that begins with ```console. Lines that begin with "$ " are commands, which continue in the
 next line after a backslash, or after <<'EOF' up to the line EOF. A command NAME=$(...) sets a variable for the commands
 after it. The lines after a command are its expected output, in which "..." matches any text. The commands run in order,
-in a new folder, with the programs of BUILD on the PATH and as ./build, and with a node on the default ports. Further
-processes may run in the background. In a block that begins with ```console varying, figures and the widths of columns
-may differ, so that a page can show real revisions, times and sizes.
+in a new folder, with the programs of BUILD on the PATH and as ./build, and with a node on the default ports, which has
+the flags that the document gives to deploy/run.sh. Further processes may run in the background. In a block that begins
+with ```console varying, figures and the widths of columns may differ, so that a page can show real revisions, times and
+sizes.
 
 A command with the name of a host in its prompt, such as "node1# ", belongs to a procedure, and runs on that host
 (README.md). The hosts install the programs of BUILD, or with --archive that archive.
@@ -93,12 +94,17 @@ def comparison_of(text):
     return matches_varying if text[:1] == ["```console varying\n"] else matches
 
 
-def start_node(build, folder):
+def node_flags(document):
+    with open(document, encoding="utf-8") as page:
+        return "".join(re.findall(r"^sh deploy/run\.sh([^#\n]*)", page.read(), re.MULTILINE)[:1]).split()
+
+
+def start_node(build, folder, flags=()):
     with open(os.path.join(folder, ".curlrc"), "w", encoding="utf-8") as settings:
         settings.write("silent\nshow-error\n")  # as on a terminal: no progress meter
     os.symlink(os.path.abspath(build), os.path.join(folder, "build"))
     log = open(os.path.join(folder, "node.log"), "wb")
-    subprocess.Popen(["build/conure-launch"], cwd=folder, stdout=log, stderr=log)
+    subprocess.Popen(["build/conure-launch", *flags], cwd=folder, stdout=log, stderr=log)
     until = time.monotonic() + START_SECONDS_MAX
     while "OK" not in run("curl -s localhost:8081/readyz", folder):
         if time.monotonic() > until:
@@ -144,7 +150,7 @@ def without_init(document, sections):
 def check(build, document, rewrite, folder, site=None, sections=None):
     parts = without_init(document, sections) if sections else split(document)
     if any(part.prompt == "$" for part in parts):
-        start_node(build, folder)
+        start_node(build, folder, node_flags(document))
     failed, count, text, compare = 0, 0, [], matches
     for prompt, command, lines in parts:
         if prompt is None:

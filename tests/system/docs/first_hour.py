@@ -45,7 +45,7 @@ def start_as_in_readme(host, build):
     for program in filter(pathlib.Path.is_file, build.glob("conure-*")):
         shutil.copy(program, clone / "build")
     (log := clone / "node.log").touch()
-    host.run("setsid build/conure-launch 2> node.log &")
+    host.run(f"setsid build/conure-launch {' '.join(examples.node_flags(links.README))} 2> node.log &")
     line, = re.findall("the log says `(.*?)`", links.read(links.README))
     wait_for(line, lambda: line in log.read_text())
 
