@@ -7,7 +7,8 @@ usage: links.py SOURCE_ROOT
 - Each relative link leads to a file, and its anchor to a heading.
 - So does each page of the manual that a program, an alert or a man page names, also in an earlier release.
 - deploy/OPERATING.md has a link under each heading that released programs and alerts cite.
-- The manual's index links to each of its pages, and a test runs its examples.
+- So does each link of a released README. A page that was merged into another remains, with a link under each heading.
+- The manual's index links to each of its other pages, and a test runs its examples.
 - A search for each of TERMS finds a page to which the index links.
 """
 
@@ -46,6 +47,20 @@ RELEASED_ANCHORS = {
                            "slow-disk", "unreachable-member"),
     **dict.fromkeys(("configuration.md", "containers.md", "etcd.md", "helm.md", "limits.md", "move.md",
                      "point-in-time.md", "quorum-loss.md"), ("",))}
+# The further links of released READMEs. Never remove one.
+RELEASED_README_LINKS = """
+    README.md api.md#compare-and-swap api.md#retries api-cluster.md api-leases.md api-watches.md#watch-guarantees
+    application.md by-hand.md#restart-one-daemon by-hand.md#three-nodes-on-a-laptop compatibility.md concepts.md#history
+    concepts.md#quorum config-files.md containers.md#compose etcd.md#migration-from-etcd-or-consul
+    etcd.md#tested-clients etcd-differences.md incidents.md#what-fills-the-store incidents.md#who-changed-this-key
+    limits.md#large-deletes move-back.md move-offline.md performance.md#where-etcd-is-better platforms.md production.md
+    sizing.md tour.md undo.md undo-kubernetes.md upgrade.md""".split()
+# Pages that were merged into others, with their headings. Only links of earlier releases lead to them.
+MERGED = {
+    "api-sizes.md": ("Over HTTP", "Growth", "Options"),
+    "backup-formats.md": ("Export and import", "Other sources for a restore", "etcd snapshots"),
+    "etcd-monitoring.md": ("Probes", "Alerts and dashboard"),
+    "move-settings.md": ("From files",)}
 
 
 def files(*suffixes):
@@ -78,6 +93,8 @@ def check_link(source, folder, link):
     target = Path(folder, name) if name else source
     if not target.exists():
         yield f"{source}: {link}: no such file"
+    elif target.name in MERGED:
+        yield f"{source}: {link}: this page was merged into another"
     elif anchor and anchor not in anchors(target):
         yield f"{source}: {link}: no such heading"
 
@@ -112,9 +129,12 @@ def check_programs():
     for page, released in RELEASED_ANCHORS.items():
         for anchor in released:
             yield from check_link("a released program", "deploy/docs", f"{page}#{anchor}")
-    for heading in RELEASED_HEADINGS:
-        if not re.search(rf"^## {heading}\n+\[.*\]\(docs/", read("deploy/OPERATING.md"), re.M):
-            yield f"deploy/OPERATING.md: no link under the heading '{heading}'"
+    for link in RELEASED_README_LINKS:
+        yield from check_link("a released README", "deploy/docs", link)
+    for page, headings in {"../OPERATING.md": RELEASED_HEADINGS, **MERGED}.items():
+        for heading in headings:
+            if not re.search(rf"^## {heading}\n+\[.*\]\([\w/-]+\.md", read(INDEX.parent / page), re.M):
+                yield f"{INDEX.parent / page}: no link under the heading '{heading}'"
 
 
 def check_readme():
@@ -122,7 +142,7 @@ def check_readme():
         yield f"{README}: {lines} lines, but at most {README_LINES_MAX} are allowed"
     linked = {INDEX.parent / link.partition("#")[0] for link in links(INDEX)}
     for page in Path().glob("deploy/docs/*.md"):
-        if page not in linked | {INDEX}:
+        if page not in linked | {INDEX} and page.name not in MERGED:
             yield f"{INDEX}: no link to {page}"
     for term in TERMS:
         if not any(term in read(page) for page in linked if page.exists()):

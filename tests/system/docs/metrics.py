@@ -66,7 +66,7 @@ dashboards and alerts.
 {former}
 ## etcd port
 
-These metrics let you keep [etcd's alerts and dashboard](etcd-monitoring.md).
+These metrics let you keep [etcd's alerts and dashboard](monitoring.md#monitoring-with-etcds-tools).
 
 {etcd}"""
 
