@@ -338,8 +338,11 @@ static enum client_result attempt_write(struct attempt *attempt)
         attempt->is_unknown = attempt->is_unknown || result == CLIENT_UNKNOWN ||
                               (outcome == OUTCOME_ANSWERED && client->answer.status == 504);
     } while (!attempt->is_mixed && should_repeat(attempt, outcome) && pause_attempt(attempt));
-    if (!attempt->is_unknown || (outcome == OUTCOME_ANSWERED && client->answer.status != 503))
+    bool is_answered = outcome == OUTCOME_ANSWERED;
+    if (!attempt->is_unknown || (is_answered && !outcome_hides_earlier(client->answer.status)))
         return result;
+    if (is_answered)
+        note_failure(attempt, outcome);
     client->failures_count = 0; /* they concern only the last attempt */
     return CLIENT_UNKNOWN;
 }

@@ -1,5 +1,6 @@
 /* If the server has closed a connection that libcurl reuses, libcurl silently repeats the request
- * on a new connection. This could apply a write twice, so each write uses a new connection. */
+ * on another one. A refusal of that repetition would hide that the first attempt may have been
+ * applied. So the repetition of a write is stopped before it is sent, and client.c decides. */
 #include "repl/client/exchange.h"
 
 #include "common/clock.h"
@@ -21,6 +22,12 @@
 
 #define POLL_MS_MAX 1000u     /* a signal may arrive just before the wait */
 #define WRITE_FAILED SIZE_MAX /* any result but the length ends the transfer */
+#define IDLE_S_DEFAULT 118L   /* libcurl's own limit for reusing a connection */
+
+#if !CURL_AT_LEAST_VERSION(7, 80, 0) /* as in common/curl_ca.h */
+#define CURLOPT_PREREQFUNCTION ((CURLoption)20312)
+#define CURLOPT_PREREQDATA ((CURLoption)10313)
+#endif
 
 struct exchange {
     CURLM *multi;
@@ -28,7 +35,7 @@ struct exchange {
     struct curl_slist *headers;
     const struct exchange_attempt *attempt; /* the current one */
     struct exchange_answer *answer;         /* of the current attempt */
-    bool too_large, cancelled;
+    bool too_large, cancelled, is_repetition;
     uint64_t silence_ms;    /* that ends the attempt; 0: none */
     curl_off_t moved_bytes; /* sent and received */
     uint64_t moved_ms;      /* when that has changed */
@@ -180,6 +187,39 @@ static bool exchange_set_body(CURL *curl, const struct client_request *request)
            !curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request->body);
 }
 
+static bool exchange_has_sent(const struct exchange *exchange)
+{
+    long sent_bytes = 0;
+    (void)curl_easy_getinfo(exchange->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    return sent_bytes > 0;
+}
+
+/* Called before each transmission of the request. The result 1 ends the transfer. */
+static int exchange_on_send(void *context, char *peer, char *own, int peer_port, int own_port)
+{
+    struct exchange *exchange = context;
+    (void)peer, (void)own, (void)peer_port, (void)own_port;
+    exchange->is_repetition = exchange->attempt->request->is_write && exchange_has_sent(exchange);
+    return exchange->is_repetition;
+}
+
+/* An open connection takes a write even if its server hangs, and that attempt may be applied after
+ * a retry. So only writes that nodes always deduplicate use one; on a full disk, deletes are not.
+ * Before 7.80, libcurl refuses the callback, and each write gets a new connection. */
+static bool exchange_set_reuse(struct exchange *exchange, const struct client_request *request)
+{
+    CURL *curl = exchange->curl;
+    bool reuses =
+        !request->is_write || (word_is_listed(request->path, "/kv?key= /txn /leases?ttl=") &&
+                               strcmp(request->method, "DELETE") != 0 &&
+                               !curl_easy_setopt(curl, CURLOPT_PREREQDATA, exchange) &&
+                               !curl_easy_setopt(curl, CURLOPT_PREREQFUNCTION, exchange_on_send));
+    long idle_s = request->is_write ? REPL_WRITE_IDLE_S_MAX : IDLE_S_DEFAULT;
+    return !curl_easy_setopt(curl, CURLOPT_MAXAGE_CONN, idle_s) &&
+           !curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, reuses ? 0L : 1L) &&
+           !curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, reuses ? 0L : 1L);
+}
+
 /* Returns false if libcurl has no memory. */
 static bool exchange_set(struct exchange *exchange, const struct exchange_attempt *attempt,
                          struct curl_slist *headers)
@@ -194,23 +234,14 @@ static bool exchange_set(struct exchange *exchange, const struct exchange_attemp
            !curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) &&
            exchange_set_body(curl, request) &&
            !curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request->method) &&
-           exchange_set_times(curl, attempt) &&
-           !curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, request->is_write ? 1L : 0L) &&
-           !curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, request->is_write ? 1L : 0L);
-}
-
-static bool exchange_has_sent(const struct exchange *exchange)
-{
-    long sent_bytes = 0;
-    (void)curl_easy_getinfo(exchange->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
-    return sent_bytes > 0;
+           exchange_set_times(curl, attempt) && exchange_set_reuse(exchange, request);
 }
 
 static enum outcome exchange_outcome(const struct exchange *exchange, CURLcode code)
 {
     if (code == CURLE_OK)
         return OUTCOME_ANSWERED;
-    if (code == CURLE_ABORTED_BY_CALLBACK || exchange->cancelled)
+    if ((code == CURLE_ABORTED_BY_CALLBACK && !exchange->is_repetition) || exchange->cancelled)
         return OUTCOME_INTERRUPTED;
     if (exchange->too_large)
         return OUTCOME_TOO_LARGE;
@@ -331,7 +362,7 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     exchange->attempt = attempt;
     exchange->answer = answer;
     answer->location[0] = answer->revision[0] = '\0';
-    exchange->too_large = exchange->cancelled = answer->is_silent = false;
+    exchange->too_large = exchange->cancelled = exchange->is_repetition = answer->is_silent = false;
     exchange->silence_ms = attempt->silence_ms;
     exchange->moved_bytes = 0;
     exchange->moved_ms = clock_monotonic_ms();
@@ -347,6 +378,8 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     const char *reason = exchange->reason[0] ? exchange->reason : curl_easy_strerror(code);
     if (outcome == OUTCOME_TOO_LARGE)
         reason = "the answer is too large";
+    else if (exchange->is_repetition)
+        reason = "the connection was closed without a response";
     else if (answer->is_silent)
         reason = "timed out: the server sends nothing";
     else if (scheme_mistake(reason))

@@ -13,6 +13,9 @@
 #define REPL_WORDS_MAX 64u
 /* One redirect leads to the leader, an election may add some. After that, the request fails. */
 #define REPL_REDIRECTS_MAX 5u
+/* A write does not use a connection that has been idle for more whole seconds, but opens a new one.
+ * A firewall may have dropped it silently, and the outcome of the write would then be unknown. */
+#define REPL_WRITE_IDLE_S_MAX 1L
 
 /* The default of --timeout is twice the time that a node needs at most for a write. */
 #define REPL_TIMEOUT_MS 10000u

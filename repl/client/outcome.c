@@ -51,3 +51,9 @@ bool outcome_is_unknown(long status, bool is_write)
 {
     return is_write && status >= 500 && status != 503 && status != 507;
 }
+
+bool outcome_hides_earlier(long status)
+{
+    return status == 401 || status == 403 || status == 422 || status == 429 || status == 503 ||
+           status == 507;
+}

@@ -39,3 +39,6 @@ int outcome_exit_code(long status);
 /* True if a write may have been applied although this error was returned. The statuses 3xx, 4xx and
  * 503 guarantee that it was not. */
 bool outcome_is_unknown(long status, bool is_write);
+
+/* True if a node may refuse a retry with this status although it has applied an earlier attempt. */
+bool outcome_hides_earlier(long status);

@@ -227,6 +227,8 @@ test('usage_ten_million', usage, suite: 'nightly', timeout: 1800, is_parallel: f
 
 test('shell', find_program('clients/shell.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: meson.project_build_root())
+test('shell_connections', find_program('clients/shell_connections.py'), suite: 'integration', timeout: 600,
+  depends: binaries, args: meson.project_build_root())
 test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
