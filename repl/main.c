@@ -114,7 +114,7 @@ int main(int argc, char **argv)
     interrupt_start();
     (void)signal(SIGPIPE, SIG_IGN);
     if (words_of(argv + 1, count, words))
-        return fail_usage("too many arguments");
+        return fail_usage("too many arguments" WORD_QUOTES_HINT);
     if (options_default(&options, &error) || options_parse(&options, words, &count, &error))
         return fail_usage(error.text);
     if (options.complete)

@@ -143,7 +143,8 @@ int word_split(struct word_list *list, const char *line, size_t length, struct e
         if (splitter.at == length)
             return 0;
         if (list->count == REPL_WORDS_MAX)
-            return error_set(error, -EINVAL, "column %zu: too many words (limit %u)",
+            return error_set(error, -EINVAL,
+                             "column %zu: too many words (limit %u)" WORD_QUOTES_HINT,
                              splitter.at + 1, REPL_WORDS_MAX);
         splitter.word = &list->words[list->count];
         *splitter.word = (struct word){0};

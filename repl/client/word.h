@@ -13,6 +13,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The end of each error about too many words. */
+#define WORD_QUOTES_HINT " (if an operand contains spaces, put it in quotes: \"two words\")"
+
 struct word {
     const char *bytes; /* followed by a NUL, and may contain others */
     size_t length;

@@ -100,7 +100,7 @@ static const struct command table[] = {
     {"help", "[COMMAND]",
      "show the commands, or the options of one; \"help options\" shows all options, and \"help "
      "variables\" the environment variables",
-     "", 0, 1, command_help, false, .actions = "options variables", .subject = "shell"},
+     "", 0, 1, command_help, false, .actions = "commands options variables", .subject = "shell"},
     {"exit", "", "leave the shell", "", 0, 0, command_exit, false},
 };
 
@@ -213,7 +213,9 @@ static int command_help(const struct invocation *invocation)
 {
     struct buffer text = {0};
     const struct word *topic = &invocation->words[1];
-    if (invocation->words_count == 1)
+    if (invocation->words_count == 1 && invocation->session->display.out_is_terminal)
+        help_append_overview(&text);
+    else if (invocation->words_count == 1 || word_is(topic, "commands"))
         command_append_help(&text);
     else if (word_is(topic, "options"))
         help_append_options(NULL, &text);
@@ -277,8 +279,10 @@ int command_run(const struct invocation *invocation)
         return print_result(invocation, help_wrap(&text));
     }
     if (operands < command->operands_min || operands > command->operands_max)
-        return session_fail(invocation->session, NULL, EXIT_CODE_USAGE, "usage: %s%s%s",
-                            command->name, command->usage[0] ? " " : "", command->usage);
+        return session_fail(
+            invocation->session, NULL, EXIT_CODE_USAGE, "usage: %s%s%s%s", command->name,
+            command->usage[0] ? " " : "", command->usage,
+            operands > command->operands_max && command->operands_max ? WORD_QUOTES_HINT : "");
     if (command->fn == command_get && options_contain(invocation->options->typed, "--prefix"))
         command = command_find(&(struct word){.bytes = "scan", .length = 4});
     int exit_code = misuse_check(command, invocation);

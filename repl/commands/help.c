@@ -148,6 +148,20 @@ void help_append_subjects(struct buffer *into)
     }
 }
 
+void help_append_overview(struct buffer *into)
+{
+    for (unsigned i = 0; command_row(i); i++)
+        if (word_is_listed(command_row(i)->name, "put get delete scan"))
+            help_append_usage(command_row(i), into);
+    buffer_printf(into, "\nall commands:\n");
+    help_append_subjects(into);
+    buffer_printf(into,
+                  "\nmore help:\n"
+                  "  help COMMAND         \tits operands and options\n"
+                  "  help commands        \twhat each command does, and how to quote\n"
+                  "  help options         \tall options; for the environment: help variables\n");
+}
+
 void help_append_options(const char *names, struct buffer *into)
 {
     for (unsigned i = 0; options_row(i); i++) {

@@ -19,6 +19,9 @@ void help_append_command(const struct command *command, struct buffer *into);
 /* Appends a line for each subject, with the names of its commands. */
 void help_append_subjects(struct buffer *into);
 
+/* Appends the help for a terminal, which fits on 80 by 24 with the command and the next prompt. */
+void help_append_overview(struct buffer *into);
+
 /* Appends the options with these names (NULL: all), each with the commands that accept it. */
 void help_append_options(const char *names, struct buffer *into);
 

@@ -13,13 +13,14 @@
 int command_status(const struct invocation *invocation)
 {
     /* A healthy node does not have the first three. */
-    static const char *const first[] = {
+    static const char *const names[] = {
         "unavailable_reason", "conditions",    "backup_problem", "node_id", "state",
         "leader_id",          "leader_url",    "members",        "version", "keys",
         "file_bytes",         "applied_index", "undo_reach",     NULL};
+    const char *more = "(for all fields: \"status --json\", or \"conure-repl status | less\")";
     struct client_request request = {.method = "GET", .path = "/status"};
     int exit_code = request_run(invocation, &request);
-    return exit_code ? exit_code : print_object_ordered(invocation, first);
+    return exit_code ? exit_code : print_object_summary(invocation, names, more);
 }
 
 /* ---- members ---- */

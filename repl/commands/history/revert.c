@@ -203,7 +203,8 @@ static int check_literal_operands(const struct invocation *invocation)
     if (invocation->words_count > 3 || (invocation->words_count == 3 && invocation->options->at &&
                                         !moment_parse(words[2].bytes, &moment)))
         return FAIL(invocation, EXIT_CODE_USAGE,
-                    "several patterns need --deleted, --author or --glob; nothing was changed");
+                    "several patterns need --deleted, --author or --glob; nothing was "
+                    "changed" WORD_QUOTES_HINT);
     if (memchr(words[1].bytes, '*', words[1].length))
         WARN(invocation, "* is a wildcard only with --deleted, --author or --glob");
     return EXIT_CODE_OK;

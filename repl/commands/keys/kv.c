@@ -103,7 +103,8 @@ int command_put(const struct invocation *invocation)
         return exit_code;
     if (from_stdin == (invocation->words_count == 3))
         return FAIL(invocation, EXIT_CODE_USAGE,
-                    "expected KEY VALUE, or KEY -x to read the value from standard input");
+                    "expected KEY VALUE, or KEY -x to read the value from standard input%s",
+                    from_stdin ? WORD_QUOTES_HINT : "");
     if (from_stdin) {
         exit_code = read_value(invocation, &value);
         request.body = value.length ? (const char *)value.bytes : "";

@@ -2,6 +2,7 @@
 """The shell with a real node: conditions, lease list, and Tab, help and status on a terminal. Usage: BUILD [TEST]"""
 import contextlib
 import json
+import math
 import os
 import pty
 import re
@@ -13,6 +14,7 @@ import termios
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from support.lib.cluster import Cluster
 from support.lib.node import STABLE_LEADER, Node
 from support.lib.relay import Relay
 from support.lib.testing import run_tests
@@ -70,6 +72,16 @@ class Shell(unittest.TestCase):
     def shown(self, line, columns=80):
         with self.terminal(line, columns) as terminal:
             return self.read(terminal)
+
+    def screen(self, line, columns=80, rows=24):
+        """What a line prints at the prompt. It must fit between the line and the next prompt."""
+        with self.terminal("", columns, rows) as terminal:
+            self.read(terminal, PROMPT)
+            wait_for("the line editor", lambda: not termios.tcgetattr(terminal)[3] & termios.ICANON)
+            os.write(terminal, f"{line}\n".encode())
+            lines = self.read(terminal, f"\n{PROMPT}").splitlines()
+        self.assertLessEqual(sum(max(1, math.ceil(len(each) / columns)) for each in lines), rows, lines)
+        return "\n".join(lines[1:-1])
 
     def tab(self, line, columns=80, rows=24):
         """What Tab lists. It only rings the bell if the node is slow."""
@@ -177,17 +189,45 @@ class Shell(unittest.TestCase):
         first = "node_id state leader_id leader_url members version keys file_bytes applied_index undo_reach".split()
         fields, piped, shown = wait_for("the same fields twice", sample)
         self.assertEqual(piped, fields)
-        self.assertEqual(shown, [*first, "", *(name for name in fields if name not in first)])
+        self.assertEqual(shown, [*first, "(for"])
+        self.assertRegex(self.screen("status"), r"(?s)node_id.*status --json.*status \| less")
         subprocess.run([f"{BUILD}/conure-launch", "stop", "storaged", f"--data-dir={self.node.data}"], check=True)
-        wait_for("the problem at the top", lambda: "conditions" in names(self.shown("status"))[:2])
+        wait_for("the problem at the top", lambda: "conditions" in names(self.screen("status"))[:2])
+
+    def test_status_of_a_cluster_fits(self):
+        with Cluster(BUILD) as cluster:
+            for node in cluster.nodes:
+                self.assertRegex(self.screen(f"status --server {node.url}"), r"\nmembers +3\n")
+            cluster.kill(1)
+            cluster.kill(2)
+            line = f"status --server {cluster.nodes[0].url}"
+            for rows, reason in (24, r".{62,}[^.]"), (15, r".{58}\.\.\."):  # wrapped, and cut
+                pattern = rf"unavailable_reason {reason}\nconditions .*no_leader(?s:.*)status --json"
+                wait_for("the lost quorum", lambda: re.match(pattern, self.screen(line, rows=rows)))
+
+    def test_help_fits(self):
+        text, everything = self.screen("help"), self.shell("help")
+        self.assertRegex(text, r"(?s)put +KEY VALUE.*get +KEY.*help commands")
+        self.assertLessEqual(set(re.findall(r"(?m)^  (\S+)", everything)), set(re.findall(r"[\w-]+", text)))
+        self.assertEqual(self.shown("help commands").split(), everything.split())
+
+    def test_too_many_words_mention_quotes(self):
+        for line in ("put note hello world", "set note hello world", "put my note -x", "get my note", "delete my note",
+                     "copy my note b", "scan my note", "import my file", "revert my old note", "put a" + " b" * 70):
+            self.shell(line, 2, error="in quotes")
+            self.shell("", 2, line, error="in quotes")
+            self.assertIn("in quotes", self.screen(line))
+        for line in "put", "put note", "copy a", "status now":
+            self.shell(line, 2, error=r"^(?!.*quotes)")
+        self.assertEqual(self.shell("scan"), "")
 
     def test_help_wraps_between_words(self):
-        for line in "--help", "help", "help options", "help variables", "help pull", "revert --help":
+        for line in "--help", "help commands", "help options", "help variables", "help pull", "revert --help":
             for columns in 1, 30, 60, 80, 200:
                 text = self.shown(line, columns)
                 self.assertEqual(text.split(), self.shell(line).split())
                 self.assertEqual([row for row in text.splitlines() if len(row) > columns and " " in row], [])
-        self.assertGreater(max(map(len, self.shown("help", 200).splitlines())), 100)
+        self.assertGreater(max(map(len, self.shown("help commands", 200).splitlines())), 100)
 
     def test_tab_lists_names(self):
         self.assertEqual(self.tab("lock").split(), ["lock", "locks"])
