@@ -28,6 +28,8 @@ struct lock_wait {
     struct loop_timer timer;  /* when the next one is due */
     bool has_key;             /* an Idempotency-Key */
     bool only_confirms;
+    bool may_own;    /* the request is repeated, and the leader has not yet said who has the lock */
+    bool is_overdue; /* its time to wait has ended meanwhile */
     bool is_told; /* storaged has answered that this lease does not wait any more */
     TAILQ_ENTRY(lock_wait) others;
 };
@@ -127,17 +129,27 @@ void lock_answer_owner(struct request *request, uint64_t lease, uint64_t fence)
 }
 
 /* The client may have sent the request to another node, too, and have the lock there. */
+static void answer_taken(struct lock_wait *wait)
+{
+    struct request *request = wait->request;
+    struct problem problem;
+    leave(wait, wait->has_key ? LEASE_LEAVE : LEASE_END);
+    problem_set(&problem, HTTP_CONFLICT, "another client still has the lock");
+    request_answer_problem(request, &problem);
+}
+
 static void on_timeout(struct request *request)
 {
     struct lock_wait *wait = data_of(request)->wait;
-    struct problem problem;
-    bool only_confirms = wait->only_confirms;
-    leave(wait, only_confirms ? LEASE_SHOW : wait->has_key ? LEASE_LEAVE : LEASE_END);
-    problem_set(&problem, HTTP_CONFLICT, "another client still has the lock");
-    if (only_confirms)
+    if (wait->only_confirms) {
+        leave(wait, LEASE_SHOW);
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
-    else
-        request_answer_problem(request, &problem);
+    } else if (wait->may_own) {
+        wait->only_confirms = wait->is_overdue = true;
+        request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
+    } else {
+        answer_taken(wait);
+    }
 }
 
 static void answer_expired(struct request *request, uint64_t lease)
@@ -157,12 +169,15 @@ static void on_renewed(struct lock_wait *wait, uint64_t fence)
 {
     struct request *request = wait->request;
     uint64_t lease = wait->lease;
+    wait->may_own = false;
     if (request_is_disconnected(request)) {
         lock_waits_abandon(wait);
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL); /* nobody receives it */
     } else if (fence) {
         leave(wait, LEASE_SHOW);
         lock_answer_owner(request, lease, fence);
+    } else if (wait->is_overdue) {
+        answer_taken(wait);
     }
 }
 
@@ -288,7 +303,8 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
                                .token = request->token,
                                .action = LEASE_RENEW,
                                .has_key = request->head.idempotency_key != NULL,
-                               .only_confirms = !options->wait_ms};
+                               .only_confirms = !options->wait_ms,
+                               .may_own = options->is_repeated};
     data_of(request)->wait = wait;
     TAILQ_INSERT_TAIL(&waits->list, wait, others);
     share_own()->figures.now.lock_waits++;

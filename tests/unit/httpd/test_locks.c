@@ -382,6 +382,31 @@ START_TEST(test_locks_confirm_the_owner_if_the_request_is_repeated)
 }
 END_TEST
 
+/* The leader takes longer to confirm the owner than the client wants to wait for the lock. */
+START_TEST(test_locks_are_not_denied_to_their_owner)
+{
+    static const struct {
+        uint64_t fence;
+        const char *status, *body;
+    } rows[] = {{70, "200 OK", "\"fence\":70"}, {0, "409", "another client still has the lock"}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct buffer result = {0};
+        open_repeated(&result, 70, !rows[i].fence);
+        int fd = send_acquire("ttl=10s&wait=1ms", KEY);
+        while (fixture.last_type != PROTO_PROPOSE)
+            fixture_turn(&fixture, 0);
+        fixture.status = PROTO_STATUS_UNAVAILABLE;
+        expect_use(LEASE_RENEW);
+        fixture_turn(&fixture, 2);
+        fixture.status = PROTO_STATUS_OK;
+        fixture.lease.fence = rows[i].fence;
+        expect_answer(fd, rows[i].status, rows[i].body);
+        buffer_free(&result);
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
 START_TEST(test_locks_keep_the_position_of_clients_that_can_return)
 {
     struct buffer result = {0};
@@ -423,5 +448,6 @@ UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_
           test_locks_that_are_free_are_not_given_to_disconnected_clients,
           test_locks_notice_disconnected_clients, test_locks_end_with_the_node,
           test_locks_confirm_the_owner_if_the_request_is_repeated,
+          test_locks_are_not_denied_to_their_owner,
           test_locks_keep_the_position_of_clients_that_can_return,
           test_locks_do_not_begin_to_wait_while_the_node_ends)
