@@ -28,11 +28,11 @@ select_group() {
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
     quick) install curl openssl procps iproute2 util-linux locales python3-protobuf python3-grpcio etcd-client ;;
     ccache | git) install "$1" ;;
-    lint) install git clang-tidy flake8 mypy eslint node-typescript ;;
+    lint) install git clang-tidy flake8 mypy python3-typeshed eslint node-typescript ;;
     fuzzers) install clang libclang-rt-dev llvm ;;
     etcd) unpack etcd-server ;;
     system)
-        install git openssh-client btrfs-progs jq python3-requests zsh
+        install git openssh-client btrfs-progs jq python3-requests node-typescript zsh
         unpack nginx nginx-common e2fsprogs xfsprogs $promtool ;;
     browser)
         # Chromium needs a session bus, and the default one brings the services of systemd and D-Bus.
@@ -46,6 +46,7 @@ select_group() {
         install bind9-dnsutils python3-etcd python3-etcd3 python3-etcd3gw python3-tooz python3-testtools python3-fixtures strace tzdata
         has npm || install npm # other builds of Node.js include it, and conflict with Debian's
         unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
+    pip) install git python3-pip python3-venv python3-hatchling python3-requests mypy ;;
     kubernetes)
         install containernetworking-plugins buildah debootstrap nftables psmisc
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's

@@ -463,6 +463,7 @@ test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, 
 subdir('ailments')
 subdir('console')
 subdir('docs')
+subdir('libraries')
 subdir('mistakes')
 subdir('monitoring')
 subdir('robustness')

@@ -5,22 +5,15 @@ usage: compare_and_swap.py KEY COUNT
 import sys
 from collections.abc import Callable
 
-from cluster import call
+from cluster import db
+from conuredb import to_bytes
 
 
-def update(key: str, change: Callable[[bytes | None], bytes]) -> bytes:
-    """Stores change(value) exactly once. `change` runs again after a conflict, and gets None for a missing key."""
-    while True:
-        old = call("GET", "/kv", params={"key": key})
-        if old.status_code == 404:
-            value, condition = change(None), {"If-None-Match": "*"}
-        else:
-            old.raise_for_status()
-            value, condition = change(old.content), {"If-Match": old.headers["ETag"]}
-        written = call("PUT", "/kv", condition, params={"key": key}, data=value)
-        if written.status_code != 412:
-            written.raise_for_status()
-            return value
+def update(key: str, change: Callable[[bytes | None], bytes], ttl: float | None = None) -> bytes:
+    """Like db.update, for bytes."""
+    def change_text(old: str | None) -> str:
+        return change(None if old is None else to_bytes(old)).decode(errors="surrogateescape")
+    return to_bytes(db.update(key, change_text, ttl=ttl) or "")
 
 
 if __name__ == "__main__":

@@ -5,28 +5,22 @@ usage: service.py NAME
 import contextlib
 import signal
 import sys
-import threading
 import time
 
-from cached_config import Config, follow
-from cluster import Unavailable, call
-from lock import LockLost, locked
+import conuredb
 
-config: Config = {}
+db = conuredb.Client()
 
 
-def observe(name: str) -> None:
-    global config
-    for config in follow("shop/"):
+def observe(name: str) -> conuredb.Cache:
+    def show(config: conuredb.Cache) -> None:
         print(f"{name}: discount {config.get('shop/discount')}, leader {config.get('shop/leader')}", flush=True)
+    return db.cache("shop/", on_change=show)
 
 
 def lead(name: str) -> None:
-    with locked("shop/election") as lock:
-        announced = call("PUT", "/kv/shop/leader", params={"lease": lock.lease}, data=name.encode())
-        if announced.status_code == 404:
-            raise LockLost("the lease has expired")
-        announced.raise_for_status()
+    with db.lock("shop/election", ttl=30) as lock:
+        db.put("shop/leader", name, lease=lock.lease)
         while True:
             lock.check()
             time.sleep(1)  # do one piece of the leader's work here, and pass lock.fence along
@@ -34,7 +28,7 @@ def lead(name: str) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that it releases the lock
-    threading.Thread(target=observe, args=[sys.argv[1]], daemon=True).start()
+    config = observe(sys.argv[1])
     while True:
-        with contextlib.suppress(LockLost, Unavailable):
+        with contextlib.suppress(conuredb.LockLost, conuredb.Unavailable):
             lead(sys.argv[1])

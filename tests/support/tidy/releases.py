@@ -18,6 +18,8 @@ NUMBERS = {
     "README.md": re.compile(r"This is version ([\d.]+)"),
     "meson.build": re.compile(r"^  version: '([^']+)'", re.M),
     "deploy/helm/Chart.yaml": re.compile(r"^version: (\S+)\nappVersion: \1$|\Z", re.M),
+    "deploy/clients/pyproject.toml": re.compile(r'^version = "(.*)"', re.M),
+    "deploy/clients/package.json": re.compile(r'"version": "(.*)"'),
     "proto/hello.h": re.compile(r"^#define MESSAGES_VERSION (\d+)u$", re.M),
 }
 

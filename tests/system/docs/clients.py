@@ -183,7 +183,9 @@ def lost_response(world):
     """A proxy passes a write to the cluster, but closes the connection instead of returning the response."""
     class Proxy(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
-            self.send_error(404)
+            self.send_response_only(200)
+            self.end_headers()
+            self.wfile.write(world.ask("GET", self.path).content)
 
         def do_PUT(self):
             body = self.rfile.read(int(self.headers["Content-Length"]))
@@ -300,7 +302,7 @@ def install_from_npm(build, *packages):
 
 def typescript(build, folder):
     """Only the type check needs packages."""
-    modules = install_from_npm(build, "typescript@5.9.3", "@types/node@18.19.130")
+    modules = install_from_npm(build, "typescript@5.9.3", "@types/node@20.19.0")
     subprocess.run([modules / ".bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--allowImportingTsExtensions",
                     "--target", "es2022", "--module", "preserve", "--typeRoots", modules / "@types",
                     *EXAMPLES.glob("*.ts")], check=True)

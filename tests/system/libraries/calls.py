@@ -1,0 +1,385 @@
+#!/usr/bin/python3
+"""Each call of conuredb.py and conuredb.ts, with odd data, wrong settings and unreliable links.
+
+usage: calls.py BUILD python|typescript [CLASS[.TEST]]
+"""
+import contextlib
+import http.server
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+
+from support.lib.cluster import Cluster
+from support.lib.node import STABLE_LEADER, Node
+from support.lib.pki import Pki
+from support.lib.ports import free_ports
+from support.lib.process import frozen
+from support.lib.relay import Relay
+from support.lib.testing import run_tests
+from support.lib.timing import PATIENCE_S, wait_for
+from system.libraries.languages import LANGUAGES, Driver, Failure
+
+BUILD, LANGUAGE = os.path.abspath(sys.argv[1]), sys.argv[2]
+FOLDER = tempfile.TemporaryDirectory(prefix="conure-libraries-")
+COMMAND = LANGUAGES[LANGUAGE](FOLDER.name)
+PKI = Pki(FOLDER.name, ["127.0.0.1"])
+ODD = ["", "\ufeffbom", "a b+c&d=e%2F#?/../", "ü😀\u2028\n\r\n", "nul\0", "\udcff\udcfe\0binary", "__proto__"]
+
+
+def only_in_python(test):
+    return test if LANGUAGE == "python" else None
+
+
+class Case(unittest.TestCase):
+    def driver(self, *servers, environment=None, **options):
+        db = self.enterContext(Driver(COMMAND("driver"), environment))
+        db.connect(servers=[getattr(server, "url", server) for server in servers], **options)
+        return db
+
+    @contextlib.contextmanager
+    def raises(self, kind, text=""):
+        with self.assertRaisesRegex(Failure, text) as caught:
+            yield
+        self.assertRegex(caught.exception.kind, f"^({kind})$", caught.exception)
+
+    def server(self, respond):
+        """Its `requests` are the methods and the tokens. `respond` returns a status and headers, or None to hang up."""
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                server.requests.append((self.command, self.headers["Authorization"]))
+                self.body = self.rfile.read(int(self.headers["Content-Length"] or 0))
+                if response := respond(self):
+                    self.send_response_only(response[0])
+                    for field in {"Content-Length": 0, "Connection": "close", **response[1]}.items():
+                        self.send_header(*field)
+                    self.end_headers()
+            do_PUT = do_POST = do_DELETE = do_GET
+
+            def log_message(self, *_):
+                pass
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        server.url, server.requests = f"http://127.0.0.1:{server.server_port}", []
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        self.addCleanup(server.shutdown)
+        return server
+
+
+class Secure(Case):
+    """The client's token has only the prefix app/."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.node = cls.enterClassContext(Node(BUILD, "--history=256KiB", has_etcd=False, tls_cert=PKI.server_cert,
+                                              tls_key=PKI.server_key))
+        cls.token = cls.node.shell("token", "create", "app", "--read", "app/", "--write", "app/")
+
+    def client(self, *servers, **options):
+        return self.driver(*servers or [self.node], **{"token": self.token, "ca": PKI.ca} | options)
+
+    def setUp(self):
+        self.db, self.key = self.client(), f"app/{self._testMethodName}"
+
+    def admin(self, target):
+        return json.loads(self.node.admin_get(target).splitlines()[0])
+
+    def lease_of(self, key):
+        return self.admin(f"/leases/{self.admin(f'/kv?prefix={key}&leases=true')['lease']}")
+
+
+class Keys(Secure):
+    def test_conditions(self):
+        db, key = self.db, self.key
+        self.assertIsNone(db.get(key))
+        first = db.put(key, "a", if_revision=0)
+        second = db.put(key, "b", if_revision=first)
+        for revision in 0, first:
+            with self.raises("Conflict"):
+                db.put(key, "c", if_revision=revision)
+            with self.raises("Conflict"):
+                db.delete(key, if_revision=revision)
+        self.assertEqual(db.get(key), {"key": key, "value": "b", "revision": second})
+        db.delete(key, if_revision=second)
+        self.assertIsNone(db.get(key))
+
+    def test_any_bytes_survive_each_call(self):
+        db, values = self.db, {self.key + text: text for text in ODD} | {self.key.ljust(1024, "%"): "longest"}
+        for key, value in values.items():
+            entry = {"key": key, "value": value, "revision": db.put(key, value)}
+            self.assertEqual([db.get(key), *db.scan(key, limit=1)], [entry, entry])
+            self.assertEqual(db.update(key, "keep"), value)
+            result = db.txn([{"key": key, "value": value}],
+                            [{"put": {"key": key, "value": value}}, {"get": {"key": key}}], [])
+            self.assertEqual(result["entries"], [entry | {"revision": result["revision"]}])
+            db.lock(key[:255], wait=0)
+            db.unlock()
+        self.assertEqual(db.cache(self.key), values)
+        stored = self.admin(f"/kv?prefix={self.key}%FF")
+        self.assertEqual(stored["value_base64"], "//4AYmluYXJ5")
+
+    def test_scan_in_pages(self):
+        keys = [f"{self.key}/{i}" for i in range(5)]
+        self.db.txn([], [{"put": {"key": key, "value": ""}} for key in keys], [])
+        for options, expected in ({}, keys), ({"after": keys[1], "limit": 2}, keys[2:4]), ({"after": keys[4]}, []):
+            self.assertEqual([entry["key"] for entry in self.db.scan(self.key, **options)], expected)
+
+    def test_other_branch_of_a_transaction(self):
+        result = self.db.txn([{"key": self.key, "exists": True}], [{"delete": {"key": self.key}}],
+                             [{"get": {"key": self.key}}, {"put": {"key": self.key, "value": "", "ttl": 500}}])
+        self.assertEqual((result["succeeded"], result["entries"]), (False, [None]))
+        self.assertEqual(self.lease_of(self.key)["ttl_s"], 500)
+
+    def test_largest_value(self):
+        value = "x" * 2**20
+        self.db.put(self.key, value)
+        self.assertEqual(self.db.txn([], [{"get": {"key": self.key}}], [])["entries"][0]["value"], value)
+        self.assertEqual(self.db.cache(self.key), {self.key: value})
+        for size in 2**20 + 1, 2**24:
+            with self.raises("Error", "413"):
+                self.db.put(self.key, "x" * size)
+
+    def test_update_from_many_threads(self):
+        self.assertEqual(sorted(map(int, self.db.count(self.key, 16, 3))), [*range(1, 49)])
+        self.assertIsNone(self.db.update(self.key, "remove"))
+        self.assertIsNone(self.db.update(self.key, "keep", ttl=5))
+        self.assertIsNone(self.db.get(self.key))
+
+    def test_update_keeps_or_replaces_a_ttl(self):
+        self.node.shell("put", self.key, "1", "--ttl", "5000s")
+        self.assertEqual(self.db.update(self.key, "increment"), "2")
+        self.assertTrue(5000 - PATIENCE_S < self.lease_of(self.key)["ttl_s"] <= 5000)
+        self.db.update(self.key, "keep", ttl=9000.5)
+        self.assertEqual(self.lease_of(self.key)["ttl_s"], 9000.5)
+
+    def test_frequent_updates_do_not_keep_a_key_alive(self):
+        self.db.put(self.key, "1", ttl=1.5)
+        wait_for("the counter begins again", lambda: self.db.update(self.key, "increment") == "1")
+
+    def test_update_keeps_a_lease(self):
+        lease = self.db.lock(self.key)["lease"]
+        self.db.put(self.key, "1", lease=lease)
+        self.db.update(self.key, "increment")
+        self.assertEqual(self.lease_of(self.key)["id"], lease)
+        self.db.unlock()
+        self.assertIsNone(self.db.get(self.key))
+        with self.raises("LockLost"):
+            self.db.put(self.key, "1", lease=lease)
+
+
+class Watches(Secure):
+    def test_lost_history(self):
+        kept, removed, added = (f"{self.key}/{name}" for name in "abc")
+        self.db.txn([], [{"put": {"key": key, "value": "1"}} for key in (kept, removed)], [])
+        relay = self.enterContext(Relay(self.node.url))
+        watcher, cacher = self.client(relay), self.client(relay)
+        watcher.watch(self.key)
+        self.assertEqual([watcher.change(), cacher.cache(self.key), cacher.change()], [{kept: "1", removed: "1"}] * 3)
+        with frozen(watcher.process.pid, cacher.process.pid):
+            relay.forget()
+            self.db.delete(removed)
+            revision = self.db.put(added, "2")
+            wait_for("the history is trimmed", lambda: self.db.put("app/filler", "x" * 100_000) and self.db.request(
+                "GET", f"/watch?prefix={self.key}&from={revision}&until=now") == 410)
+        self.assertEqual(watcher.change(), {kept: "1", removed: None, added: "2"})
+        self.assertEqual(cacher.change(), {kept: "1", added: "2"})
+
+    def test_cache_with_a_deleted_token_says_so(self):
+        db = self.client(token=self.node.shell("token", "create", "short", "--read", "app/"))
+        self.assertEqual(db.cache(self.key), {})
+        self.node.shell("token", "delete", "short")
+        with self.raises("Error", "the cache has stopped.*401"):
+            wait_for("the cache stops", lambda: db.cached(self.key))
+
+    def test_close_ends_a_watch(self):
+        self.db.watch(self.key)
+        self.assertEqual(self.db.change(), {})
+        self.db.close()
+        self.assertEqual(self.db.change()["detail"], "the client is closed")
+        self.db.process.stdin.close()
+        self.assertEqual(self.db.process.wait(PATIENCE_S), 0)
+
+
+class Locks(Secure):
+    def state(self):
+        return self.admin(f"/locks/{self.key}")
+
+    def test_limited_wait(self):
+        self.db.lock(self.key)
+        for wait in 0, 0.3:
+            began = time.monotonic()
+            with self.raises("Conflict"):
+                self.client().lock(self.key, wait=wait)
+            self.assertGreaterEqual(time.monotonic() - began, wait)
+            wait_for("it has left the queue", lambda: not self.state()["queue"])
+
+    def test_waiter_keeps_its_place_and_leaves_a_failed_node(self):
+        self.db.lock(self.key)
+        relay, spare = (self.enterContext(Relay(self.node.url)) for _ in "12")
+        first = self.client(relay, spare)
+        first.send("lock", self.key, ttl=5000)
+        lease, = wait_for("it waits", lambda: self.state()["queue"])
+        relay.vanish()
+        wait_for("it waits at the other node", lambda: self.node.figures()["conure_http_lock_waits"] == 2)
+        self.db.unlock()
+        self.assertEqual(first.result()["lease"], lease)
+
+    def test_check_fails_without_renewals(self):
+        relay = self.enterContext(Relay(self.node.url))
+        owner = self.client(relay)
+        fence = owner.lock(self.key, ttl=2)["fence"]
+        relay.stall()
+        self.assertGreater(self.db.lock(self.key)["fence"], fence)
+        with self.raises("LockLost"):
+            owner.check()
+        relay.resume()
+        owner.unlock()
+        self.db.check()
+        self.db.unlock()
+        with self.raises("LockLost"):
+            self.db.check()
+
+
+class Connections(Secure):
+    def test_reuse(self):
+        relay = self.enterContext(Relay(self.node.url))
+        db = self.client(relay, timeout=PATIENCE_S)
+        for _ in range(20):
+            db.delete(self.key, if_revision=db.put(self.key, "1"))
+            self.assertIsNone(db.update(self.key, "keep"))
+        self.assertLessEqual(relay.connections, 2)  # fetch may ask for a connection just before it has freed one
+
+    def test_slow_link_gets_a_longer_timeout(self):
+        db = self.client(self.enterContext(Relay(self.node.url, delay_s=0.05)), timeout=0.05)
+        self.assertEqual(db.update(self.key, "increment"), "1")
+        self.assertEqual(self.db.get(self.key)["value"], "1")
+
+    def test_settings_from_the_environment(self):
+        netrc = f"{FOLDER.name}/netrc"
+        with open(netrc, "w") as file:
+            file.write("default login ann password secret\n")
+        db = self.enterContext(Driver(COMMAND("driver"), {
+            "CONURE_SERVERS": f"https://127.0.0.1:{free_ports(1)[0]}, {self.node.url}/", "NETRC": netrc,
+            "CONURE_TOKEN": f"{self.token}\r\n", "REQUESTS_CA_BUNDLE": PKI.ca, "NODE_EXTRA_CA_CERTS": PKI.ca}))
+        db.connect()
+        self.assertIsNone(db.get(self.key))
+
+    def test_mistakes_fail_at_once(self):
+        other_ca = PKI.issue("other")[0]
+        mistakes = [("Error", "name their CA", [self.node], {"ca": other_ca}),
+                    ("Error", "name their CA", [self.node.url.replace("127.0.0.1", "localhost")], {}),
+                    ("Error", "name their CA", [self.server(lambda _: (200, {})).url.replace("http", "https")], {}),
+                    ("Error", "400.*(TLS|https)", [self.node.url.replace("https", "http")], {}),
+                    ("Error", "401", [self.node], {"token": "wrong"}),
+                    ("Error", "404", [self.server(lambda _: (404, {}))], {}),
+                    ("ValueError|TypeError", "must be a URL", [self.node.http], {}),
+                    ("ValueError|RangeError", "at most 300", [self.node], {"retry_for": 601})]
+        for kind, text, servers, options in mistakes:
+            with self.subTest(text, servers=servers), self.raises(kind, text):
+                self.client(*servers, **{"retry_for": 300} | options).get(self.key)
+        with self.raises("Error", "403"):
+            self.db.cache("other/")
+
+    def test_no_node(self):
+        db = self.client(f"https://127.0.0.1:{free_ports(1)[0]}", retry_for=0.2)
+        for call in db.get, db.cache, db.lock:
+            with self.raises("Unavailable"):
+                call(self.key)
+
+    def test_client_certificate(self):
+        node = self.enterContext(Node(BUILD, has_etcd=False, pki=PKI))
+        options = {"ca": PKI.ca, "token": node.shell("token", "create", "all", "--all")}
+        self.assertIsNone(self.driver(node, cert=PKI.cert, key=PKI.key, **options).get("a"))
+        with self.raises("Error", "certificate"):
+            self.driver(node, **options).get("a")
+
+    @only_in_python
+    def test_fork(self):
+        relay = self.enterContext(Relay(self.node.url))
+        script = f"""if True:
+            import conuredb, os
+            db = conuredb.Client("{relay.url}", token="{self.token}", ca="{PKI.ca}", timeout={PATIENCE_S})
+            cache = db.cache("{self.key}")
+            db.get("app/a")
+            if os.fork():
+                os.wait()
+            db.get("app/a")
+            try:
+                print(cache.get("app/a"), flush=True)
+            except conuredb.Error as error:
+                print(error, flush=True)"""
+        output = subprocess.check_output([sys.executable, "-B", "-c", script], cwd=FOLDER.name, text=True)
+        self.assertEqual((output, relay.connections), ("the cache has stopped: the process has forked\nNone\n", 3))
+
+
+class Followers(Case):
+    """Without tokens, followers do not forward."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(BUILD, *STABLE_LEADER, has_etcd=False)
+        cls.cluster.nodes[2].settings["follower_mode"] = "conflict"
+        cls.nodes = cls.enterClassContext(cls.cluster).nodes
+
+    def test_leader_is_found_once(self):
+        for follower in self.nodes[1:]:
+            relay = self.enterContext(Relay(follower.url))
+            db = self.driver(relay, timeout=PATIENCE_S)
+            db.put("found", "1")
+            sent = relay.request_bytes
+            self.assertEqual((db.get("found")["value"], relay.request_bytes), ("1", sent))
+
+    def test_redirect_to_a_stranger_is_not_followed(self):
+        stranger = self.server(lambda _: (200, {}))
+        for status in 307, 302, 308:
+            proxy = self.server(lambda request: (status, {"Location": stranger.url + request.path}))
+            with self.raises("Error", "not a member|302|308"):
+                self.driver(proxy, token="secret").put("a", "1")
+        self.assertEqual(stranger.requests, [])
+
+    def test_token_goes_to_a_listed_leader(self):
+        leader = self.server(lambda _: (200, {"X-Conure-Revision": 7}))
+        follower = self.server(lambda request: (307, {"Location": leader.url + request.path}))
+        self.assertEqual(self.driver(follower, self.nodes[0], leader, token="secret").put("a", "1"), 7)
+        self.assertEqual(leader.requests, [("PUT", "Bearer secret")])
+
+    def losing_responses(self):
+        def forward(request):
+            with contextlib.suppress(OSError):
+                self.nodes[0].urlopen(self.nodes[0].url + request.path, request.body, dict(request.headers),
+                                      request.command)
+        return self.server(forward)
+
+    def test_lost_response_repeats_no_write(self):
+        def db():
+            return self.driver(self.losing_responses(), self.nodes[0])
+        revision = db().put("once", "1", if_revision=0)
+        self.assertTrue(db().txn([{"key": "once", "revision": revision}], [{"put": {"key": "once", "value": "2"}}], [])
+                        ["succeeded"])
+        db().delete("once", if_revision=self.driver(self.nodes[0]).get("once")["revision"])
+        db().lock("once", wait=0)
+
+    def test_refused_retry_leaves_the_outcome_unknown(self):
+        refusing = self.server(lambda _: (401, {}))
+        with self.raises("Unavailable", "unknown"):
+            self.driver(self.losing_responses(), self.server(lambda _: (503, {})), refusing).put("refused", "1")
+        with self.raises("Error", "401"):
+            self.driver(self.server(lambda _: None), refusing).get("refused")
+
+    def test_write_without_idempotency_is_repeated_only_if_it_was_not_sent(self):
+        spare = self.server(lambda _: (200, {}))
+        for first in self.server(lambda _: None), self.server(lambda _: (504, {})):
+            with self.raises("Unavailable"):
+                self.driver(first, spare).request("POST", "/transfer")
+        self.assertEqual(spare.requests, [])
+        for first in f"http://127.0.0.1:{free_ports(1)[0]}", self.server(lambda _: (503, {})):
+            self.assertEqual(self.driver(first, spare).request("POST", "/transfer"), 200)
+
+
+if __name__ == "__main__":
+    with FOLDER:
+        run_tests(argv=[sys.argv[0], *sys.argv[3:]])

@@ -1,0 +1,86 @@
+"""Prepares the client files, their examples and the drivers in a folder, and runs them."""
+import contextlib
+import json
+import os
+import pathlib
+import queue
+import shutil
+import subprocess
+import sys
+import threading
+
+from support.lib.timing import PATIENCE_S
+
+HERE = pathlib.Path(__file__).resolve().parent
+EXAMPLES = HERE.parents[2] / "deploy/docs/examples"
+TSC = "tsc --strict --skipLibCheck --target es2022 --module es2022 --moduleResolution node --typeRoots none".split()
+NODE_TYPES = "declare module 'node:*';\ndeclare const process: any;\n"  # only Debian's Node.js includes the real ones
+
+
+def python(folder):
+    """Returns a function that gives the command for the name of a program."""
+    for path in [*EXAMPLES.glob("*.py"), HERE / "driver.py"]:
+        shutil.copy(path, folder)
+    return lambda name: [sys.executable, "-B", f"{folder}/{name}.py"]
+
+
+def typescript(folder):
+    """Also checks the types. Debian's compiler and Node.js are too old for imports that end in .ts."""
+    folder = pathlib.Path(folder)
+    for path in [*EXAMPLES.glob("*.ts"), HERE / "driver.ts"]:
+        (folder / path.name).write_text(path.read_text().replace(".ts';", ".js';"))
+    (folder / "node.d.ts").write_text(NODE_TYPES)
+    (folder / "package.json").write_text('{"type": "module"}')
+    subprocess.run([*TSC, *folder.glob("*.ts")], cwd=folder, check=True)
+    is_old = subprocess.check_output(["node", "--version"]).startswith(b"v18.")  # that of Debian 12
+    return lambda name: ["node", *["--experimental-global-webcrypto"] * is_old, f"{folder}/{name}.js"]
+
+
+LANGUAGES = {"python": python, "typescript": typescript}
+
+
+class Failure(Exception):
+    """What a call has raised."""
+
+    def __init__(self, kind, detail, status):
+        super().__init__(f"{kind}: {detail}")
+        self.kind, self.status = kind.removeprefix("Conure"), status
+
+
+class Driver(contextlib.AbstractContextManager):
+    """A program with one client. Its methods are the calls of driver.py."""
+
+    def __init__(self, command, environment=None):
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                        env=os.environ | (environment or {}))
+        self.responses, self.changes = queue.SimpleQueue(), queue.SimpleQueue()
+        threading.Thread(target=self.collect, daemon=True).start()
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+        self.process.stdin.close()
+
+    def collect(self):
+        with self.process.stdout as output:
+            for line in map(json.loads, output):
+                (self.changes if "change" in line else self.responses).put(line)
+        self.responses.put({"error": {"kind": "Exit", "detail": "the driver has ended", "status": 0}})
+
+    def send(self, name, *arguments, **options):
+        print(json.dumps([name, arguments, options]), file=self.process.stdin, flush=True)
+
+    def result(self):
+        response = self.responses.get(timeout=PATIENCE_S)
+        if "error" in response:
+            raise Failure(**response["error"])
+        return response["result"]
+
+    def change(self):
+        return self.changes.get(timeout=PATIENCE_S)["change"]
+
+    def __getattr__(self, name):
+        def call(*arguments, **options):
+            self.send(name, *arguments, **options)
+            return self.result()
+        return call
