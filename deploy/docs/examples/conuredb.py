@@ -30,6 +30,7 @@ _HEARTBEAT_S = 2  # of an idle watch; after two missed ones, the node has failed
 _LOCK_POLL_S = 6  # a waiter then checks its node; longer than a node takes to reject a write
 _DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honour an idempotency key
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
+_CLOSED = "the client is closed"
 _BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
 
 
@@ -120,7 +121,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         self._connect()
 
     def close(self) -> None:
-        """Also ends the client's caches, watches and waits for locks, within seconds."""
+        """Ends the client's caches, watches, retries and waits for locks, within seconds."""
         self._is_closed = True
         self._session.close()
 
@@ -130,11 +131,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
     # ---- keys ----
 
     def get(self, key: str) -> Entry | None:
-        response = self.request("GET", "/kv", params={"key": to_bytes(key)})
-        if _problem(response).get("status") == 404:
-            return None
-        value = _checked(response).content.decode(errors="surrogateescape")
-        return Entry(key, value, int(response.headers["X-Conure-Revision"]))
+        return _entry(fields) if (fields := self._read(key)) else None
 
     def put(self, key: str, value: str | bytes, *, ttl: float | None = None, lease: int | None = None,
             if_revision: int | None = None) -> int:
@@ -167,7 +164,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         missing key, in both directions. Without `ttl`, the key keeps its expiry."""
         deadline, pause = time.monotonic() + self._retry_for, 0.005
         while True:
-            old, = self._range(start=to_bytes(key), end=to_bytes(key + "\0"), leases=True) or [{"revision": 0}]
+            old = self._read(key) or {"revision": 0}
             value = change(_text(old, "value") if old["revision"] else None)
             try:
                 if value is not None and ttl is None and "lease" in old:
@@ -192,6 +189,10 @@ class Client(contextlib.AbstractContextManager["Client"]):
                 raise Conflict("the key is about to expire") from None
             self.put(key, value, ttl=remaining, if_revision=revision)
 
+    def _read(self, key: str) -> dict[str, Any] | None:
+        """A range also shows the lease, and a 404 from a wrong URL does not look like a missing key."""
+        return next(iter(self._range(start=to_bytes(key), end=to_bytes(key + "\0"), leases=True)), None)
+
     def _range(self, **params: Any) -> list[dict[str, Any]]:
         *keys, summary = map(json.loads, _checked(self.request("GET", "/kv", params=params)).content.splitlines())
         if "count" not in summary:
@@ -209,7 +210,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         history has lost some, it yields all keys again, and those that were deleted."""
         keys: set[str] = set()
         last_id, has_begun = "0", False
-        while True:
+        while not self._is_closed:
             changes: Changes = {}
             try:
                 for event in self._events(prefix, last_id):
@@ -230,6 +231,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
                     raise
                 logging.getLogger("conuredb").warning("resuming after: %s", error)
             time.sleep(random.uniform(0.1, 0.3))
+        raise Error(_CLOSED)
 
     def _events(self, prefix: str, last_id: str) -> Iterator[dict[str, str]]:
         """The lines are split as bytes, because text would also be split at U+2028."""
@@ -254,6 +256,8 @@ class Client(contextlib.AbstractContextManager["Client"]):
         path = "/locks/" + urllib.parse.quote(to_bytes(name), safe="")
         lock = self._acquire(path, ttl, time.monotonic() + wait)
         try:
+            if self._is_closed:
+                raise Error(_CLOSED)
             threading.Thread(target=lock._keep_alive, daemon=True).start()
             yield lock
         finally:
@@ -265,7 +269,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         """A node that waits is as silent as a failed one. So this hangs up regularly, finds a node that responds, and
         asks again. The idempotency key keeps its place in the queue."""
         key = str(uuid.uuid4())
-        while True:
+        while not self._is_closed:
             wait = min(max(deadline - time.monotonic(), 0.001), 60)
             is_last = wait < _LOCK_POLL_S
             try:
@@ -283,6 +287,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
                 if lock._renew():  # an unknown part of the TTL has passed while waiting
                     return lock
             key = str(uuid.uuid4())  # the lease has expired
+        raise Error(_CLOSED)
 
     # ---- requests ----
 
@@ -323,13 +328,11 @@ class Client(contextlib.AbstractContextManager["Client"]):
             self._leave(server)
             if attempt > len(self._servers):
                 time.sleep(random.uniform(0.1, 0.3))
-            if is_unknown and not may_repeat or time.monotonic() > deadline:
+            if is_unknown and not may_repeat or time.monotonic() > deadline or self._is_closed:
                 break
         raise Unavailable(f"{server}: {reason}")
 
     def _send(self, method: str, url: str, timeout: float, **options: Any) -> requests.Response:
-        if self._is_closed:
-            raise Error("the client is closed")
         if self._pid != os.getpid():  # after a fork, the connections are the parent's
             self._connect()
         return self._session.request(method, url, timeout=timeout, allow_redirects=False, auth=self._authorize,
@@ -401,6 +404,8 @@ class Cache:
                             self._values[key] = value
         except Exception as error:
             self._reason = repr(error)
+            if str(error) != _CLOSED:
+                logging.getLogger("conuredb").exception("the cache has stopped")
 
 
 class Lock:
@@ -417,10 +422,11 @@ class Lock:
         """The TTL counts from before the request, because the response may be late."""
         sent = time.monotonic()
         response = self._client.request("POST", f"/leases/{self.lease}", timeout=min(self._ttl / 5, 3))
-        self._valid_until = sent + self._ttl if response.status_code == 200 else 0
-        return response.status_code != 404 and _checked(response).ok
+        self._valid_until = 0 if response.status_code == 404 else sent + _checked(response).json()["ttl_s"]
+        return self._valid_until > 0
 
     def _keep_alive(self) -> None:
-        with contextlib.suppress(Error):
-            while not self._has_ended.wait(self._ttl / 10) and self._renew():
-                pass
+        while not self._has_ended.wait(self._ttl / 10):
+            with contextlib.suppress(Error):  # `check` fails if that lasts
+                if not self._renew():
+                    return

@@ -40,6 +40,7 @@ const DEDUPLICATED = /^\/(kv|txn|leases|locks)\b/; // the routes that honour an 
 const REFUSALS = [401, 403, 422, 429, 507]; // they say nothing about an earlier attempt
 const BAD_TLS = /CERT|UNABLE_TO_VERIFY|WRONG_VERSION|PACKET_LENGTH_TOO_LONG|UNKNOWN_CA/;
 const ESCAPED = /[\udc80-\udcff]/u;
+const CLOSED = 'the client is closed';
 const runtime: Record<string | symbol, any> = globalThis;
 
 export class ConureError extends Error {
@@ -61,7 +62,8 @@ export class Unavailable extends ConureError {}
 export class LockLost extends ConureError {}
 
 export function toBytes(data: Data): Uint8Array {
-  if (typeof data !== 'string') return data;
+  if (data instanceof Uint8Array) return data;
+  if (typeof data !== 'string') throw new TypeError(`expected a string or a Uint8Array, but got ${data}`);
   const encoder = new TextEncoder();
   if (!ESCAPED.test(data)) return encoder.encode(data);
   return Uint8Array.from([...data].flatMap((c) => ESCAPED.test(c) ? [c.charCodeAt(0) & 0xff] : [...encoder.encode(c)]));
@@ -92,13 +94,15 @@ const pause = (minMs: number, maxMs: number): Promise<void> =>
 
 /** A compare or an operation of a transaction, as JSON can carry it. */
 function encoded(fields: Json): Json {
-  return Object.fromEntries(defined(fields).map(([name, value]) => name === 'key' || name === 'value'
-    ? [`${name}_base64`, btoa(latin1(value))] : [name, typeof value === 'object' ? encoded(value) : value]));
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => {
+    if (name !== 'key' && name !== 'value') return [name, typeof value === 'object' ? encoded(value) : value];
+    const isText = typeof value === 'string' && !ESCAPED.test(value) && !value.includes('\0');
+    return isText ? [name, value] : [`${name}_base64`, btoa(latin1(value))];
+  }));
 }
 
 const problemOf = ({response, text}: Result): Json =>
   text && response.headers.get('Content-Type') === 'application/problem+json' ? JSON.parse(text) : {};
-const revisionOf = ({response}: Result): number => Number(response.headers.get('X-Conure-Revision'));
 
 function checked(result: Result): Result {
   const {status} = result.response, kind = status === 409 || status === 412 ? Conflict : ConureError;
@@ -122,7 +126,7 @@ export class Client {
   readonly #agent: unknown;
   readonly #timeoutMs: number;
   readonly #retryForMs: number;
-  readonly #waiting = new Set<(error: Error) => void>(); // what `close` rejects
+  readonly #stops = new Set<() => void>(); // each ends a request
   #server: string;
   #turn = 0;
   #isClosed = false;
@@ -140,26 +144,24 @@ export class Client {
     [this.#server, this.#timeoutMs, this.#retryForMs] = [this.#servers[0], timeoutMs, retryForMs];
   }
 
-  /** Also ends the client's caches, watches and waits for locks, so that the program can exit. */
+  /** Ends the client's requests, caches, watches and waits for locks, so that the program can exit. */
   close(): void {
     this.#isClosed = true;
-    for (const reject of this.#waiting) reject(new ConureError('the client is closed'));
+    for (const stop of this.#stops) stop();
   }
 
   // ---- keys ----
 
   async get(key: string): Promise<Entry | undefined> {
-    const result = await this.request('GET', '/kv', {query: {key}});
-    if (problemOf(result).status === 404) return undefined;
-    return {key, value: checked(result).text, revision: revisionOf(result)};
+    return (await this.#read(key)).map(entryOf)[0];
   }
 
   /** Returns the new revision. Without `ttlMs` or `lease`, the key is permanent. Revision 0 is a missing key. */
   async put(key: string, value: Data, {ttlMs, lease, ifRevision}: PutOptions = {}): Promise<number> {
     const query = {key, ttl: duration(ttlMs), lease}, headers = condition(ifRevision);
-    const result = await this.request('PUT', '/kv', {query, headers, body: value});
+    const result = await this.request('PUT', '/kv', {query, headers, body: toBytes(value)});
     if (lease && result.response.status === 404) throw new LockLost(problemOf(result).detail, 404);
-    return revisionOf(checked(result));
+    return Number(checked(result).response.headers.get('X-Conure-Revision'));
   }
 
   async delete(key: string, {ifRevision}: {ifRevision?: number} = {}): Promise<void> {
@@ -186,7 +188,7 @@ export class Client {
                                              {ttlMs}: {ttlMs?: number} = {}): Promise<T> {
     const deadline = performance.now() + this.#retryForMs;
     for (let pauseMs = 10; ; pauseMs = Math.min(2 * pauseMs, 500)) {
-      const [old] = await this.#range({start: key, end: `${key}\0`, leases: 'true'});
+      const [old] = await this.#read(key);
       const value = await change(old && textOf(old, 'value')), ifRevision = old?.revision ?? 0;
       try {
         if (value !== undefined && ttlMs === undefined && old?.lease) await this.#putWithSameExpiry(key, value, old);
@@ -211,6 +213,11 @@ export class Client {
       if (ttlMs < 1000) throw new Conflict('the key is about to expire');
       await this.put(key, value, {ttlMs, ifRevision});
     }
+  }
+
+  /** A range also shows the lease, and a 404 from a wrong URL does not look like a missing key. */
+  #read(key: string): Promise<Json[]> {
+    return this.#range({start: key, end: `${key}\0`, leases: 'true'});
   }
 
   async #range(query: Query): Promise<Json[]> {
@@ -239,7 +246,10 @@ export class Client {
       await apply(first);
       for await (const changes of watch) await apply(changes);
     };
-    follow((await watch.next()).value).catch((error) => reason = error);
+    follow((await watch.next()).value).catch((error) => {
+      reason = error;
+      if (error.message !== CLOSED) console.error('the cache has stopped:', error);
+    });
     return cache;
   }
 
@@ -247,7 +257,7 @@ export class Client {
    * history has lost some, it yields all keys again, and those that were deleted. */
   async* watch(prefix: string): AsyncGenerator<Changes, never> {
     const keys = new Set<string>();
-    for (let lastId = '0', hasBegun = false; ; await pause(100, 300)) {
+    for (let lastId = '0', hasBegun = false; !this.#isClosed; await pause(100, 300)) {
       let changes: Changes = new Map();
       try {
         for await (const {event, data, id} of this.#events(prefix, lastId)) {
@@ -263,9 +273,10 @@ export class Client {
         }
       } catch (error) {
         if (error instanceof ConureError && !(error instanceof Unavailable && hasBegun)) throw error;
-        console.warn(`resuming after: ${error}`);
+        if (!this.#isClosed) console.warn(`resuming after: ${error}`);
       }
     }
+    throw new ConureError(CLOSED);
   }
 
   async* #events(prefix: string, lastId: string): AsyncGenerator<Json> {
@@ -276,6 +287,7 @@ export class Client {
     let rest = '';
     try {
       for await (const bytes of this.#chunks(response, Math.max(this.#timeoutMs, 2 * HEARTBEAT_MS))) {
+        if (this.#isClosed) return;
         const text = decoder.decode(bytes, {stream: true});
         const blocks = text.includes('\n') ? (rest + text).split('\n\n') : [rest + text];
         rest = blocks.pop() ?? '';
@@ -296,7 +308,7 @@ export class Client {
       if (hasEnded || performance.now() >= validUntil) throw new LockLost('the lease may have expired');
     };
     const keepAlive = async () => {
-      validUntil = await this.#renew(lease, ttlMs).catch(() => 0);
+      validUntil = await this.#renew(lease, ttlMs).catch(() => validUntil);
       if (validUntil && !hasEnded) timer = setTimeout(keepAlive, ttlMs / 10);
     };
     let timer = setTimeout(keepAlive, ttlMs / 10);
@@ -313,7 +325,7 @@ export class Client {
   /** A node that waits is as silent as a failed one. So this hangs up regularly, finds a node that responds, and asks
    * again. The idempotency key keeps its place in the queue. */
   async #acquire(path: string, ttlMs: number, deadline: number): Promise<Json> {
-    for (let key = crypto.randomUUID(); ;) {
+    for (let key = crypto.randomUUID(); !this.#isClosed;) {
       const waitMs = Math.min(Math.max(deadline - performance.now(), 1), 60_000), isLast = waitMs < LOCK_POLL_MS;
       const times = isLast ? {timeoutMs: waitMs + this.#timeoutMs} : {timeoutMs: LOCK_POLL_MS, retryForMs: 1000};
       const query = {ttl: duration(ttlMs), wait: duration(waitMs)};
@@ -330,6 +342,7 @@ export class Client {
       }
       key = crypto.randomUUID(); // the lease has expired
     }
+    throw new ConureError(CLOSED);
   }
 
   /** Returns until when the lease is valid, or 0. The TTL counts from before the request: the response may be late. */
@@ -380,17 +393,17 @@ export class Client {
       if (isHopeless) throw new ConureError(`cannot use the nodes: ${server}: ${reason}`);
       this.#leave(server);
       if (attempt > this.#servers.length) await pause(100, 300);
+      if (this.#isClosed) throw new Unavailable(CLOSED);
       if ((isUnknown && !mayRepeat) || performance.now() > deadline) throw new Unavailable(`${server}: ${reason}`);
     }
   }
 
   async #send(url: string, init: RequestInit, timeoutMs: number, isStream = false): Promise<Result> {
-    const attempt = new AbortController(), parts: Uint8Array[] = [];
+    const attempt = new AbortController(), stop = () => attempt.abort(new Error('timed out')), parts: Uint8Array[] = [];
     const all = {...init, redirect: 'manual' as const, signal: attempt.signal, dispatcher: this.#agent};
-    const response = await this.#within(timeoutMs, () => fetch(url, all)).catch((error) => {
-      attempt.abort();
-      throw error;
-    });
+    const timer = setTimeout(stop, timeoutMs);
+    this.#stops.add(stop);
+    const response = await fetch(url, all).finally(() => (clearTimeout(timer), this.#stops.delete(stop)));
     if ((isStream && response.ok) || !response.body) return {response, text: ''};
     for await (const bytes of this.#chunks(response, timeoutMs)) parts.push(bytes);
     return {response, text: toText(new Uint8Array(await new Blob(parts as BlobPart[]).arrayBuffer()))};
@@ -398,21 +411,20 @@ export class Client {
 
   /** The timeout applies to each silence, so a large body may take longer. */
   async* #chunks(response: Response, timeoutMs: number): AsyncGenerator<Uint8Array> {
-    const reader = response.body!.getReader();
+    let isStopped = false;
+    const reader = response.body!.getReader(), stop = () => (isStopped = true, reader.cancel().catch(() => {}));
+    this.#stops.add(stop);
     try {
-      for (let part; (part = await this.#within(timeoutMs, () => reader.read())).value;) yield part.value;
+      for (;;) {
+        const timer = setTimeout(stop, timeoutMs), {value} = await reader.read().finally(() => clearTimeout(timer));
+        if (isStopped) throw new Error('timed out');
+        if (!value) return;
+        yield value;
+      }
     } finally {
-      reader.cancel().catch(() => {});
+      this.#stops.delete(stop);
+      stop();
     }
-  }
-
-  #within<T>(timeoutMs: number, begin: () => Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      if (this.#isClosed) throw new ConureError('the client is closed');
-      const timer = setTimeout(() => reject(new Error('timed out')), timeoutMs);
-      this.#waiting.add(reject);
-      begin().then(resolve, reject).finally(() => (clearTimeout(timer), this.#waiting.delete(reject)));
-    });
   }
 
   /** Goes to the leader only if it is one of the servers, or a member with the same scheme. */

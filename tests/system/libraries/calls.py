@@ -143,6 +143,14 @@ class Keys(Secure):
             with self.raises("Error", "413"):
                 self.db.put(self.key, "x" * size)
 
+    def test_other_types_are_no_values(self):
+        for value in 42, None, {}:
+            with self.raises("TypeError|AttributeError"):
+                self.db.put(self.key, value)
+            with self.raises("TypeError|AttributeError"):
+                self.db.txn([], [{"put": {"key": self.key, "value": value}}], [])
+        self.assertIsNone(self.db.get(self.key))
+
     def test_update_from_many_threads(self):
         self.assertEqual(sorted(map(int, self.db.count(self.key, 16, 3))), [*range(1, 49)])
         self.assertIsNone(self.db.update(self.key, "remove"))
@@ -195,13 +203,18 @@ class Watches(Secure):
         with self.raises("Error", "the cache has stopped.*401"):
             wait_for("the cache stops", lambda: db.cached(self.key))
 
+    def test_failed_callback_is_logged_and_lets_the_program_end(self):
+        self.db.failing_cache(self.key)
+        with self.raises("Error", "the cache has stopped.*callback"):
+            wait_for("the cache stops", lambda: self.db.cached("app/none"))
+        self.assertRegex(self.db.end(), "(?s)the cache has stopped.*callback")
+
     def test_close_ends_a_watch(self):
         self.db.watch(self.key)
         self.assertEqual(self.db.change(), {})
         self.db.close()
         self.assertEqual(self.db.change()["detail"], "the client is closed")
-        self.db.process.stdin.close()
-        self.assertEqual(self.db.process.wait(PATIENCE_S), 0)
+        self.assertEqual(self.db.end(), "")
 
 
 class Locks(Secure):
@@ -227,6 +240,23 @@ class Locks(Secure):
         wait_for("it waits at the other node", lambda: self.node.figures()["conure_http_lock_waits"] == 2)
         self.db.unlock()
         self.assertEqual(first.result()["lease"], lease)
+
+    def test_lock_is_released_after_close(self):
+        self.db.lock(self.key, ttl=5000)
+        self.db.close()
+        self.db.unlock()
+        self.assertIsNone(self.state()["owner"])
+
+    def test_renewals_go_on_after_an_outage(self):
+        relay = self.enterContext(Relay(self.node.url))
+        owner = self.client(relay, retry_for=0.01, timeout=PATIENCE_S)
+        owner.lock(self.key, ttl=30)
+        relay.status, connections = 503, relay.connections
+        relay.forget()
+        wait_for("a renewal is refused", lambda: relay.connections > connections)
+        relay.status, seen = 0, [0, self.state()["owner"]["remaining_s"]]
+        wait_for("it is renewed", lambda: seen.append(self.state()["owner"]["remaining_s"]) or seen[-1] > seen[-2])
+        owner.check()
 
     def test_check_fails_without_renewals(self):
         relay = self.enterContext(Relay(self.node.url))
@@ -275,7 +305,7 @@ class Connections(Secure):
                     ("Error", "name their CA", [self.server(lambda _: (200, {})).url.replace("http", "https")], {}),
                     ("Error", "400.*(TLS|https)", [self.node.url.replace("https", "http")], {}),
                     ("Error", "401", [self.node], {"token": "wrong"}),
-                    ("Error", "404", [self.server(lambda _: (404, {}))], {}),
+                    ("Error", "404", [self.node.url + "/v1"], {}),
                     ("ValueError|TypeError", "must be a URL", [self.node.http], {}),
                     ("ValueError|RangeError", "at most 300", [self.node], {"retry_for": 601})]
         for kind, text, servers, options in mistakes:

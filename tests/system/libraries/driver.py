@@ -64,6 +64,9 @@ class Driver:
         self.copy = self.db.cache(prefix, lambda cache: report(change=cache.snapshot()))
         return self.copy.snapshot()
 
+    def failing_cache(self, prefix):
+        self.copy = self.db.cache(prefix, lambda _: int("callback"))
+
     def cached(self, key):
         return self.copy.get(key)
 

@@ -34,7 +34,9 @@ const calls: Options = {
       for await (const change of db!.watch(prefix)) report({change});
     })().catch((error) => report({change: failure(error)}));
   },
-  cache: async (prefix: string) => (copy = await db!.cache(prefix, (now) => report({change: now.snapshot()}))).snapshot(),
+  cache: async (prefix: string) =>
+    (copy = await db!.cache(prefix, (now) => report({change: now.snapshot()}))).snapshot(),
+  failing_cache: async (prefix: string) => void (copy = await db!.cache(prefix, () => BigInt('callback'))),
   cached: (key: string) => copy.get(key),
   lock: (name: string, options: Options) => new Promise((resolve, reject) => {
     released = db!.lock(name, (lock) => new Promise<void>((end) => {

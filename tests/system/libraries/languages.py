@@ -7,6 +7,7 @@ import queue
 import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 
 from support.lib.timing import PATIENCE_S
@@ -51,8 +52,9 @@ class Driver(contextlib.AbstractContextManager):
     """A program with one client. Its methods are the calls of driver.py."""
 
     def __init__(self, command, environment=None):
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                        env=os.environ | (environment or {}))
+        self.log = tempfile.TemporaryFile("w+")
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log,
+                                        text=True, env=os.environ | (environment or {}))
         self.responses, self.changes = queue.SimpleQueue(), queue.SimpleQueue()
         threading.Thread(target=self.collect, daemon=True).start()
 
@@ -60,6 +62,18 @@ class Driver(contextlib.AbstractContextManager):
         self.process.kill()
         self.process.wait()
         self.process.stdin.close()
+        with self.log:
+            print(self.errors(), end="")
+
+    def errors(self):
+        self.log.seek(0)
+        return self.log.read()
+
+    def end(self):
+        """The program must exit by itself. Returns its standard error."""
+        self.process.stdin.close()
+        assert self.process.wait(PATIENCE_S) == 0
+        return self.errors()
 
     def collect(self):
         with self.process.stdout as output:
