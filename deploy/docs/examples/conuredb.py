@@ -304,7 +304,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
             try:
                 response = self._send(method, server + path, timeout, headers=headers, **options)
                 status = response.status_code
-                leader = response.headers.get("Location") or _problem(response).get("leader_url", "")
+                leader = response.headers.get("Location") or _problem(response).get("leader_url") or ""
                 if status not in (307, 408, 502, 503, 504) and not (status == 409 and leader):
                     if is_unknown and method != "GET" and status in _REFUSALS:
                         raise Unavailable(f"the outcome is unknown, and the retry was refused: {response.text}", status)
