@@ -117,13 +117,13 @@ void answer_unavailable(struct request *request, const char *detail)
     request_answer_problem(request, &problem);
 }
 
-/* In the mode `forward`, raftd forwards requests to the leader. It replies that it is not the
- * leader only if the leader has changed in the meantime. */
+/* If raftd forwards a request, it replies that it is not the leader only if the leader has changed in
+ * the meantime. */
 static void answer_not_leader(struct request *request, const struct leader_hint *hint)
 {
-    const struct front *front = request->front;
-    bool is_forwarded = front->forwards_for_streamed ? request->head.is_chunked : front->forwards;
-    enum config_follower_mode mode = is_forwarded ? FOLLOWER_FORWARD : front->config->follower_mode;
+    enum config_follower_mode mode = availability_forwards_for(request)
+                                         ? FOLLOWER_FORWARD
+                                         : request->front->config->follower_mode;
     char location[LIMIT_URL_BYTES_MAX + LIMIT_HTTP_URI_BYTES_MAX + 1];
     struct problem problem;
     if (!hint || !hint->raft_address[0] || !hint->http_url[0]) {

@@ -102,13 +102,9 @@ struct front {
     struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
     struct rpc *availability_rpc;           /* waits in raftd until there is news */
-    /* raftd forwards requests to the leader: because of follower_mode or always_forwards, because
-     * clients have tokens, which they must not send to another node, or because a web page of this node
-     * has sent a write, and browsers do not let it follow a redirect to another one. */
+    /* raftd forwards all requests to the leader, because a client cannot be redirected, or the front end
+     * needs the leader itself (availability_watch.h). */
     bool forwards;
-    /* Or only while there is a streamed request. Its client may be unable to send the body again, and
-     * some then follow a redirect with an empty one. */
-    bool forwards_for_streamed;
     bool is_forwarding_untold; /* raftd does not know the new value of `forwards` yet */
     uint64_t page_until_ms;    /* until then, for a web page */
     struct access *access;

@@ -32,19 +32,43 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         tell(front, front->availability.version, on_reply, &front->availability_rpc);
 }
 
+/* Clients must not send their tokens to another node. */
+static bool forwards_for_all(const struct front *front)
+{
+    return front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD ||
+           access_is_closed(front);
+}
+
+/* A web page of this node has sent a write. Browsers do not let it follow a redirect to another node. */
+static bool forwards_for_pages(const struct front *front)
+{
+    return loop_now_ms(front->loop) < front->page_until_ms;
+}
+
+/* The client may be unable to send the body again, and some then follow a redirect with an empty one. */
+static bool forwards_for_streamed(const struct front *front)
+{
+    return front->config->follower_mode == FOLLOWER_REDIRECT;
+}
+
+bool availability_forwards_for(const struct request *request)
+{
+    const struct front *front = request->front;
+    const struct head *head = &request->head;
+    return forwards_for_all(front) || request->server->is_admin ||
+           (forwards_for_pages(front) && (head->origin || head->page)) ||
+           (forwards_for_streamed(front) && head->is_chunked);
+}
+
 /* raftd answers immediately, because its version is never UINT64_MAX. If the connection is lost, the
  * next call tells it. While an earlier call is in flight, rpc.c holds back the requests that
  * must be forwarded; its reply causes the turn in which both are sent. */
 void availability_tell_forwarding(struct front *front)
 {
-    enum config_follower_mode mode = front->config->follower_mode;
-    bool for_all = front->always_forwards || mode == FOLLOWER_FORWARD || access_is_closed(front) ||
-                   front->admin_server.admission.regular_count || front->is_refreshing ||
-                   availability_may_upgrade(front) ||
-                   loop_now_ms(front->loop) < front->page_until_ms;
-    front->forwards_for_streamed =
-        !for_all && mode == FOLLOWER_REDIRECT && front->server.streamed_count;
-    bool forwards = for_all || front->forwards_for_streamed;
+    bool forwards = forwards_for_all(front) || front->admin_server.admission.regular_count ||
+                    forwards_for_pages(front) ||
+                    (forwards_for_streamed(front) && front->server.streamed_count) ||
+                    front->is_refreshing || availability_may_upgrade(front);
     if (forwards != front->forwards)
         front->is_forwarding_untold = true;
     front->forwards = forwards;

@@ -11,6 +11,8 @@ void availability_watch_on_up(struct front *front);
 /* To be called at turn end, before requests are sent to raftd: tells it whether it must forward them
  * to the leader (httpd.forwards). */
 void availability_tell_forwarding(struct front *front);
+/* Whether this request is a reason for that. Others are forwarded only if they reach raftd meanwhile. */
+bool availability_forwards_for(const struct request *request);
 /* Whether this node may answer from its own data. */
 bool availability_allows_local_reads(const struct front *front);
 /* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */

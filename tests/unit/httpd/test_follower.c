@@ -1,11 +1,14 @@
 /* What a node that is not the leader answers in each follower_mode. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "common/datadir.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 static struct fixture fixture;
@@ -183,14 +186,61 @@ START_TEST(test_follower_never_redirects_a_streamed_request)
 }
 END_TEST
 
-START_TEST(test_follower_still_redirects_others_beside_a_streamed_request)
+static int begin_page(void)
 {
-    fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture_follow(&fixture, "http://127.0.0.1:1");
+    return fixture_send(&fixture, "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n"
+                                  "Origin: http://localhost\r\n\r\n");
+}
+
+static int begin_admin(void)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = DATADIR_ADMIN_PATH};
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    return fd;
+}
+
+static int begin_streamed(void)
+{
     fixture.silent = true;
     int fd = fixture_send(&fixture, streamed[0]);
     fixture.silent = false;
-    expect_status(fixture_do(&fixture, "PUT /kv/a", NULL, "v"), 307);
+    return fd;
+}
+
+/* raftd may have refused a request before it was told to forward. No leader has changed then. */
+START_TEST(test_follower_names_the_leader_while_it_forwards_for_another_client)
+{
+    static int (*const begins[])(void) = {begin_page, begin_admin, begin_streamed};
+    for (unsigned i = 0; i < sizeof(begins) / sizeof(*begins); i++) {
+        fixture_open(&fixture, FOLLOWER_REDIRECT);
+        fixture_follow(&fixture, "http://127.0.0.1:1");
+        int fd = begins[i]();
+        while (!fixture.must_forward)
+            fixture_turn(&fixture, 1);
+        expect_status(fixture_do(&fixture, "PUT /kv/a", NULL, "v"), 307);
+        expect_status(fixture_do(&fixture, "GET /kv/a", NULL, NULL), 307);
+        fixture.config.follower_mode = FOLLOWER_CONFLICT;
+        expect_status(fixture_do(&fixture, "PUT /kv/a", NULL, "v"), 409);
+        close(fd);
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
+START_TEST(test_follower_never_redirects_a_page_that_writes_or_an_administrator)
+{
+    static const char put[] = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
+    char status[sizeof("HTTP/1.1 503")] = "";
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_follow(&fixture, "http://127.0.0.1:1");
+    expect_status(fixture_do(&fixture, "PUT /kv/a", "Origin: http://localhost\r\n", "v"), 503);
+    expect_status(fixture_do(&fixture, "GET /kv/a", "X-Conure-Page: 1\r\n", NULL), 503);
+    int fd = begin_admin();
+    ck_assert_int_eq(send(fd, put, strlen(put), MSG_NOSIGNAL), (ssize_t)strlen(put));
+    while (recv(fd, status, sizeof(status) - 1, MSG_DONTWAIT) < 0)
+        fixture_turn(&fixture, 1);
+    ck_assert_str_eq(status, "HTTP/1.1 503");
     close(fd);
     fixture_close(&fixture);
 }
@@ -223,5 +273,6 @@ UNIT_MAIN("follower", test_follower_redirects_to_the_same_target_at_the_leader,
           test_follower_without_a_leader_says_503_in_every_mode,
           test_follower_that_forwards_says_try_again_when_the_leader_changes,
           test_follower_never_redirects_a_streamed_request,
-          test_follower_still_redirects_others_beside_a_streamed_request,
+          test_follower_names_the_leader_while_it_forwards_for_another_client,
+          test_follower_never_redirects_a_page_that_writes_or_an_administrator,
           test_follower_sends_a_streamed_request_after_telling_raftd)
