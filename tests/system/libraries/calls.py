@@ -168,6 +168,15 @@ class Keys(Secure):
         self.db.put(self.key, "1", ttl=1.5)
         wait_for("the counter begins again", lambda: self.db.update(self.key, "increment") == "1")
 
+    def test_counter_with_a_fixed_window(self):
+        def count():
+            return self.db.update(self.key, "increment_existing")
+        for ttl in 1.5, 5000:
+            wait_for("no window is open", lambda: count() is None)
+            self.db.put(self.key, "1", ttl=ttl, if_revision=0)
+        self.assertEqual([count(), count()], ["2", "3"])
+        self.assertLessEqual(self.lease_of(self.key)["ttl_s"], 5000)
+
     def test_update_keeps_a_lease(self):
         lease = self.db.lock(self.key)["lease"]
         self.db.put(self.key, "1", lease=lease)

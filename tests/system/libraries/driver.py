@@ -9,7 +9,8 @@ import threading
 
 import conuredb
 
-CHANGES = {"increment": lambda old: str(int(old or 0) + 1), "keep": lambda old: old, "remove": lambda old: None}
+CHANGES = {"increment": lambda old: str(int(old or 0) + 1), "keep": lambda old: old, "remove": lambda old: None,
+           "increment_existing": lambda old: old and str(int(old) + 1)}
 printing = threading.Lock()
 
 

@@ -5,7 +5,8 @@ import {type Cache, Client, type Lock} from './conuredb.ts';
 
 type Options = Record<string, any>;
 const CHANGES: Record<string, (old?: string) => string | undefined> = {
-  increment: (old) => String(Number(old ?? 0) + 1), keep: (old) => old, remove: () => undefined};
+  increment: (old) => String(Number(old ?? 0) + 1), keep: (old) => old, remove: () => undefined,
+  increment_existing: (old) => old && String(Number(old) + 1)};
 const file = (name: string) => (path: string) => [name, readFileSync(path)];
 const time = (name: string) => (seconds: number) => [name, 1000 * seconds];
 const OPTIONS: Options = {

@@ -5,6 +5,7 @@
 #include "proto/commands/lock.h"
 #include "proto/commands/once.h"
 #include "proto/reads/lock_wait.h"
+#include "tests/unit/injected_clock.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -407,6 +408,26 @@ START_TEST(test_locks_are_not_denied_to_their_owner)
 }
 END_TEST
 
+/* The client may own the lock, so it must neither get 409 nor lose its lease. */
+START_TEST(test_locks_leave_the_owner_open_without_a_leader)
+{
+    struct buffer result = {0};
+    open_repeated(&result, 70, false);
+    int fd = send_acquire("ttl=60s&wait=1ms", KEY);
+    while (fixture.last_type != PROTO_PROPOSE)
+        fixture_turn(&fixture, 0);
+    fixture.status = PROTO_STATUS_UNAVAILABLE;
+    expect_use(LEASE_RENEW);
+    fixture_turn(&fixture, 2);
+    clock_advance_us(1000 * LIMIT_WRITE_MS_MAX);
+    expect_answer(fd, "503", "try again");
+    fixture_turn(&fixture, 2);
+    ck_assert_int_eq(fixture.last_lease.action, LEASE_RENEW);
+    buffer_free(&result);
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_locks_keep_the_position_of_clients_that_can_return)
 {
     struct buffer result = {0};
@@ -449,5 +470,6 @@ UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_
           test_locks_notice_disconnected_clients, test_locks_end_with_the_node,
           test_locks_confirm_the_owner_if_the_request_is_repeated,
           test_locks_are_not_denied_to_their_owner,
+          test_locks_leave_the_owner_open_without_a_leader,
           test_locks_keep_the_position_of_clients_that_can_return,
           test_locks_do_not_begin_to_wait_while_the_node_ends)
