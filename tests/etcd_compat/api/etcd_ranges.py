@@ -30,6 +30,7 @@ BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
 CLIENTS = (Grpc, Json) if IS_ETCD else (Grpc, Json, RangeStream)
 MIB = 1 << 20
+IDLE_BYTES = 512 << 10  # what /metrics reserves for its own response
 Record = collections.namedtuple("Record", "key version create_revision mod_revision value lease")
 KEY, VERSION, CREATE, MOD, VALUE = range(5)  # the sort targets, and the fields of a Record
 ASCEND, DESCEND = 1, 2
@@ -62,7 +63,6 @@ class Case(unittest.TestCase):
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(64))
         self.server = self.enterContext(EtcdNode() if IS_ETCD else self.make_node())
         self.client, self.state, self.chance = Grpc(self.server.etcd), {}, random.Random(1)
-        self.idle_bytes = IS_ETCD or self.metric("http_response_bytes")  # /metrics counts its own response
         self.lease = self.client.call("LeaseGrant", TTL=3600).ID
         self.fill(b"a/", 8)
 
@@ -123,7 +123,7 @@ class Case(unittest.TestCase):
         return figures(self.server.ask("GET", "/metrics", token=self.token))[f"conure_{name}"]
 
     def wait_until_freed(self):
-        wait_for("free memory", lambda: IS_ETCD or self.metric("http_response_bytes") == self.idle_bytes)
+        wait_for("free memory", lambda: IS_ETCD or self.metric("http_response_bytes") == IDLE_BYTES)
 
     def options(self):
         count = sum(key.startswith(b"a/") for key in self.state)
