@@ -58,9 +58,9 @@ static void await(int fd, uint64_t number, uint64_t pages)
 static void for_each_request(int fd, const struct page_run *runs, size_t count,
                              void (*fn)(int, uint64_t, uint64_t))
 {
-    for (const struct page_run *run = runs; run < runs + count; run++)
-        for (uint64_t at = 0; at < run->pages; at += REQUEST_PAGES)
-            fn(fd, run->number + at, MIN(REQUEST_PAGES, run->pages - at));
+    for (size_t i = 0; i < count; i++)
+        for (uint64_t at = 0; at < runs[i].pages; at += REQUEST_PAGES)
+            fn(fd, runs[i].number + at, MIN(REQUEST_PAGES, runs[i].pages - at));
 }
 
 static void load_runs(int fd, const struct page_run *runs, size_t count)
