@@ -19,7 +19,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <gnutls/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -96,20 +95,14 @@ static int check_ca(const char *path, struct error *error)
 {
     struct stat status;
     gnutls_datum_t text;
-    gnutls_x509_crt_t *list = NULL;
-    unsigned count = 0;
     if (!path[0])
         return 0;
     if (stat(path, &status) || access(path, R_OK))
         return error_set_errno(error, -errno, "cannot read tls_ca %s", path);
     if (!S_ISREG(status.st_mode) || gnutls_load_file(path, &text))
         return error_set(error, -EINVAL, "cannot read tls_ca %s: it is not a regular file", path);
-    bool is_valid = strstr((const char *)text.data, "BEGIN TRUSTED CERTIFICATE") ||
-                    gnutls_x509_crt_list_import2(&list, &count, &text, GNUTLS_X509_FMT_PEM, 0) >= 0;
-    for (unsigned i = 0; is_valid && i < count; i++)
-        gnutls_x509_crt_deinit(list[i]);
-    if (is_valid)
-        gnutls_free((void *)list);
+    bool is_valid =
+        strstr((const char *)text.data, "BEGIN TRUSTED CERTIFICATE") || certificate_is_list(&text);
     gnutls_free(text.data);
     return is_valid ? 0
                     : error_set(error, -EINVAL,

@@ -71,14 +71,58 @@ static int read_text(const char *path, gnutls_datum_t *ret_text, struct error *e
                : error_set(error, -EINVAL, "cannot use %s: " TEXT_IS_UTF16, path);
 }
 
+static void note_expiry(struct certificate *into, gnutls_x509_crt_t one, const char *file)
+{
+    int64_t expires_s = (int64_t)gnutls_x509_crt_get_expiration_time(one);
+    size_t length = sizeof(into->subject);
+    if (into->expires_s && expires_s >= into->expires_s)
+        return;
+    into->expires_s = expires_s;
+    into->file = file;
+    if (gnutls_x509_crt_get_dn(one, into->subject, &length))
+        into->subject[0] = '\0';
+}
+
+/* Parses each certificate in the text, and notes its expiry. Returns a code of GnuTLS. Call it before
+ * GnuTLS reads the text as a list, because it then leaks a certificate that it cannot parse. */
+static int parse_each(struct certificate *into, const gnutls_datum_t *text, const char *file)
+{
+    static const char *const labels[] = {"-----BEGIN CERTIFICATE", "-----BEGIN X509 CERTIFICATE"};
+    int code = GNUTLS_E_NO_CERTIFICATE_FOUND;
+    uint8_t *end = text->data + text->size;
+    for (size_t i = 0; i < sizeof(labels) / sizeof(*labels); i++) {
+        for (uint8_t *at = text->data;
+             (at = memmem(at, (size_t)(end - at), labels[i], strlen(labels[i]))); at++) {
+            gnutls_x509_crt_t one = NULL;
+            gnutls_datum_t rest = {at, (unsigned)(end - at)};
+            code = gnutls_x509_crt_init(&one);
+            if (!code)
+                code = gnutls_x509_crt_import(one, &rest, GNUTLS_X509_FMT_PEM);
+            if (!code)
+                note_expiry(into, one, file);
+            gnutls_x509_crt_deinit(one);
+            if (code)
+                return code;
+        }
+    }
+    return code;
+}
+
+bool certificate_is_list(const gnutls_datum_t *text)
+{
+    return !parse_each(&(struct certificate){0}, text, "");
+}
+
 /* GnuTLS refuses a key that does not belong to the certificate. */
 static int fill(struct certificate *certificate, const struct texts *texts, struct error *error)
 {
     int code = gnutls_certificate_allocate_credentials(&certificate->credentials);
     if (code)
         return fail(error, own.config->tls_cert, code);
-    code = gnutls_certificate_set_x509_key_mem(certificate->credentials, &texts->chain, &texts->key,
-                                               GNUTLS_X509_FMT_PEM);
+    code = parse_each(certificate, &texts->chain, own.config->tls_cert);
+    if (!code)
+        code = gnutls_certificate_set_x509_key_mem(certificate->credentials, &texts->chain,
+                                                   &texts->key, GNUTLS_X509_FMT_PEM);
     if (code == GNUTLS_E_CERTIFICATE_KEY_MISMATCH)
         return error_set(error, -EINVAL, "tls_key %s does not belong to tls_cert %s",
                          own.config->tls_key, own.config->tls_cert);
@@ -92,32 +136,14 @@ static int fill(struct certificate *certificate, const struct texts *texts, stru
         return fail(error, own.config->tls_cert, code);
     if (!texts->client_authorities.data)
         return 0;
+    code = parse_each(certificate, &texts->client_authorities, own.config->tls_client_ca);
+    if (code)
+        return fail(error, own.config->tls_client_ca, code);
     code = gnutls_certificate_set_x509_trust_mem(certificate->credentials,
                                                  &texts->client_authorities, GNUTLS_X509_FMT_PEM);
     if (!code)
         code = GNUTLS_E_NO_CERTIFICATE_FOUND;
     return code < 0 ? fail(error, own.config->tls_client_ca, code) : 0;
-}
-
-static void note_expiry(struct certificate *into, const gnutls_datum_t *text, const char *file)
-{
-    gnutls_x509_crt_t *list;
-    unsigned count;
-    if (!text->data ||
-        gnutls_x509_crt_list_import2(&list, &count, text, GNUTLS_X509_FMT_PEM, 0) < 0)
-        return;
-    for (unsigned i = 0; i < count; i++) {
-        int64_t expires_s = (int64_t)gnutls_x509_crt_get_expiration_time(list[i]);
-        size_t length = sizeof(into->subject);
-        if (!into->expires_s || expires_s < into->expires_s) {
-            into->expires_s = expires_s;
-            into->file = file;
-            if (gnutls_x509_crt_get_dn(list[i], into->subject, &length))
-                into->subject[0] = '\0';
-        }
-        gnutls_x509_crt_deinit(list[i]);
-    }
-    gnutls_free((void *)list);
 }
 
 static int check_key_mode(struct error *error)
@@ -170,9 +196,6 @@ static int read_newest(read_fn *read_files, struct error *error)
         certificate_release(certificate);
         return code;
     }
-    certificate->file = own.config->tls_cert;
-    note_expiry(certificate, &texts.chain, own.config->tls_cert);
-    note_expiry(certificate, &texts.client_authorities, own.config->tls_client_ca);
     free_texts(&own.texts, &texts);
     own.texts = texts;
     certificate_release(own.newest);

@@ -36,6 +36,8 @@ int certificate_days_until(int64_t expires_s, int64_t now_s);
 void certificate_watch(struct loop *loop);
 /* Whether clients need a certificate of the authorities in tls_client_ca. */
 bool certificate_clients_need_one(void);
+/* Whether the text has at least one certificate in PEM, and none that is damaged. */
+bool certificate_is_list(const gnutls_datum_t *text);
 
 /* For a new connection: the newest certificate, which stays valid until it is released, even if the
  * files are replaced in the meantime. */

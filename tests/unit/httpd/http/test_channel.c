@@ -395,7 +395,41 @@ START_TEST(test_channel_names_a_certificate_that_is_not_utf8)
 }
 END_TEST
 
-UNIT_MAIN("channel", test_channel_names_a_certificate_that_is_not_utf8,
+/* LeakSanitizer notices if anything of it remains. */
+START_TEST(test_channel_refuses_a_damaged_certificate_anywhere_in_a_file)
+{
+    static const char damaged[] = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+    char path[sizeof(folder) + 16], text[4096];
+    gnutls_datum_t good;
+    begin();
+    certificate_close();
+    ck_assert_int_eq(gnutls_load_file(config.tls_cert, &good), 0);
+    ck_assert(certificate_is_list(&good));
+    snprintf(path, sizeof(path), "%s/damaged.pem", folder);
+    const char *const rows[][2] = {
+        {damaged, ""}, {damaged, (char *)good.data}, {(char *)good.data, damaged}, {"", ""}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        int length = snprintf(text, sizeof(text), "%s%s", rows[i][0], rows[i][1]);
+        gnutls_datum_t pem = {(uint8_t *)text, (unsigned)length};
+        ck_assert(!certificate_is_list(&pem));
+        write_pem(path, &pem);
+        for (int is_authority = 0; is_authority < 2; is_authority++) {
+            struct config flawed = config;
+            struct error error = {""};
+            memcpy(is_authority ? flawed.tls_client_ca : flawed.tls_cert, path, sizeof(path));
+            ck_assert_int_eq(certificate_open(&flawed, &error), -EINVAL);
+            ck_assert_ptr_nonnull(strstr(error.text, path));
+            certificate_close();
+        }
+    }
+    gnutls_free(good.data);
+    ck_assert_int_eq(unlink(path), 0);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("channel", test_channel_refuses_a_damaged_certificate_anywhere_in_a_file,
+          test_channel_names_a_certificate_that_is_not_utf8,
           test_channel_keeps_a_certificate_that_was_replaced_during_the_handshake,
           test_channel_refuses_the_key_exchange_of_rsa,
           test_channel_tells_the_client_that_it_may_use_http2,
