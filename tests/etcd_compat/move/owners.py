@@ -3,6 +3,7 @@
 
 usage: owners.py BUILD [CLASS[.TEST] ...]
 """
+import contextlib
 import ctypes
 import os
 import pathlib
@@ -25,6 +26,13 @@ CLONE_NEWNS, USER = 0x20000, 4242
 UNIT = pathlib.Path(__file__).parents[3] / "deploy/conuredb.service.in"
 SYSTEMCTL = "systemctl enable --now conuredb"
 WARNING = r"\[!\] data_dir +the service could not use the data.*\n.*Run as root: install -d.*\n +Unless"
+
+
+def owners_in(folder):
+    """The node is running, so a file may be deleted or renamed after it was listed."""
+    for path in folder.rglob("*"):
+        with contextlib.suppress(FileNotFoundError):
+            yield path.lstat().st_uid
 
 
 @unittest.skipUnless(shutil.which("etcd"), "etcd is not on the PATH")
@@ -76,7 +84,7 @@ class Owners(unittest.TestCase):
 
     def check_move(self, owner=USER, **hooks):
         self.output(self.stores.move("--yes", **hooks), MOVED)  # only root can stop this etcd
-        self.assertEqual({path.lstat().st_uid for node in self.nodes for path in node.data.rglob("*")}, {owner})
+        self.assertEqual({uid for node in self.nodes for uid in owners_in(node.data)}, {owner})
         self.assertEqual(self.stores.call(self.stores.conure, "Range", key=b"key").kvs[0].value, b"kept")
 
     def test_the_printed_commands_lead_to_a_move(self):
