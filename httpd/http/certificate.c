@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <gnutls/x509.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 
 #define FILE_BYTES_MAX (256u << 10)
 #define SUBJECT_BYTES_MAX 256u
+#define CHAIN_CERTIFICATES_MAX 16u /* GnuTLS ignores the rest of tls_cert */
 #define DAY_S 86400
 
 struct certificate {
@@ -83,16 +85,18 @@ static void note_expiry(struct certificate *into, gnutls_x509_crt_t one, const c
         into->subject[0] = '\0';
 }
 
-/* Parses each certificate in the text, and notes its expiry. Returns a code of GnuTLS. Call it before
- * GnuTLS reads the text as a list, because it then leaks a certificate that it cannot parse. */
-static int parse_each(struct certificate *into, const gnutls_datum_t *text, const char *file)
+/* Parses the first `count` certificates in the text, and notes their expiry. Returns a code of GnuTLS.
+ * Call it before GnuTLS reads the text as a list, because it then leaks one that it cannot parse. */
+static int parse_each(struct certificate *into, const gnutls_datum_t *text, unsigned count,
+                      const char *file)
 {
     static const char *const labels[] = {"-----BEGIN CERTIFICATE", "-----BEGIN X509 CERTIFICATE"};
     int code = GNUTLS_E_NO_CERTIFICATE_FOUND;
     uint8_t *end = text->data + text->size;
     for (size_t i = 0; i < sizeof(labels) / sizeof(*labels); i++) {
         for (uint8_t *at = text->data;
-             (at = memmem(at, (size_t)(end - at), labels[i], strlen(labels[i]))); at++) {
+             count && (at = memmem(at, (size_t)(end - at), labels[i], strlen(labels[i])));
+             at++, count--) {
             gnutls_x509_crt_t one = NULL;
             gnutls_datum_t rest = {at, (unsigned)(end - at)};
             code = gnutls_x509_crt_init(&one);
@@ -110,7 +114,7 @@ static int parse_each(struct certificate *into, const gnutls_datum_t *text, cons
 
 bool certificate_is_list(const gnutls_datum_t *text)
 {
-    return !parse_each(&(struct certificate){0}, text, "");
+    return !parse_each(&(struct certificate){0}, text, UINT_MAX, "");
 }
 
 /* GnuTLS refuses a key that does not belong to the certificate. */
@@ -119,7 +123,7 @@ static int fill(struct certificate *certificate, const struct texts *texts, stru
     int code = gnutls_certificate_allocate_credentials(&certificate->credentials);
     if (code)
         return fail(error, own.config->tls_cert, code);
-    code = parse_each(certificate, &texts->chain, own.config->tls_cert);
+    code = parse_each(certificate, &texts->chain, CHAIN_CERTIFICATES_MAX, own.config->tls_cert);
     if (!code)
         code = gnutls_certificate_set_x509_key_mem(certificate->credentials, &texts->chain,
                                                    &texts->key, GNUTLS_X509_FMT_PEM);
@@ -136,7 +140,7 @@ static int fill(struct certificate *certificate, const struct texts *texts, stru
         return fail(error, own.config->tls_cert, code);
     if (!texts->client_authorities.data)
         return 0;
-    code = parse_each(certificate, &texts->client_authorities, own.config->tls_client_ca);
+    code = parse_each(certificate, &texts->client_authorities, UINT_MAX, own.config->tls_client_ca);
     if (code)
         return fail(error, own.config->tls_client_ca, code);
     code = gnutls_certificate_set_x509_trust_mem(certificate->credentials,

@@ -1,6 +1,7 @@
 /* Encrypted connections with a real certificate and a client of GnuTLS. */
 #include "httpd/http/channel.h"
 
+#include "common/buffer.h"
 #include "httpd/http/certificate.h"
 #include "tests/unit/unit.h"
 
@@ -395,10 +396,11 @@ START_TEST(test_channel_names_a_certificate_that_is_not_utf8)
 }
 END_TEST
 
+static const char damaged[] = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+
 /* LeakSanitizer notices if anything of it remains. */
 START_TEST(test_channel_refuses_a_damaged_certificate_anywhere_in_a_file)
 {
-    static const char damaged[] = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     char path[sizeof(folder) + 16], text[4096];
     gnutls_datum_t good;
     begin();
@@ -428,7 +430,30 @@ START_TEST(test_channel_refuses_a_damaged_certificate_anywhere_in_a_file)
 }
 END_TEST
 
-UNIT_MAIN("channel", test_channel_refuses_a_damaged_certificate_anywhere_in_a_file,
+/* GnuTLS ignores the rest of the file, so a node of any release starts with it. */
+START_TEST(test_channel_reads_16_certificates_of_a_chain)
+{
+    struct buffer chain = {0};
+    gnutls_datum_t good;
+    begin();
+    certificate_close();
+    ck_assert_int_eq(gnutls_load_file(config.tls_cert, &good), 0);
+    for (unsigned count = 1; count <= 17; count++) {
+        buffer_append(&chain, good.data, good.size);
+        buffer_append(&chain, damaged, strlen(damaged));
+        write_pem(config.tls_cert, &(gnutls_datum_t){chain.bytes, (unsigned)chain.length});
+        ck_assert_int_eq(certificate_open(&config, &(struct error){""}), count < 16 ? -EINVAL : 0);
+        certificate_close();
+        chain.length -= strlen(damaged);
+    }
+    buffer_free(&chain);
+    gnutls_free(good.data);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("channel", test_channel_reads_16_certificates_of_a_chain,
+          test_channel_refuses_a_damaged_certificate_anywhere_in_a_file,
           test_channel_names_a_certificate_that_is_not_utf8,
           test_channel_keeps_a_certificate_that_was_replaced_during_the_handshake,
           test_channel_refuses_the_key_exchange_of_rsa,
