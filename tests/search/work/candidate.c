@@ -95,6 +95,25 @@ const char *candidate_describe(const struct candidate *candidate)
     return text;
 }
 
+bool candidate_parse(const char *text, struct candidate *ret)
+{
+    const char *rest = text;
+    for (enum gene gene = 0; gene < CANDIDATE_GENES; gene++) {
+        char choice[32];
+        int length = 0;
+        uint8_t i = 0;
+        if (sscanf(rest, " %*[a-z]=%31s%n", choice, &length) != 1)
+            return false;
+        while (genes[gene].choices[i] && strcmp(genes[gene].choices[i], choice) != 0)
+            i++;
+        if (!genes[gene].choices[i])
+            return false;
+        ret->genes[gene] = i;
+        rest += length;
+    }
+    return strcmp(candidate_describe(ret), text) == 0;
+}
+
 /* ---- items ---- */
 
 struct encoding {

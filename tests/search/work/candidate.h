@@ -27,3 +27,5 @@ struct declared candidate_encode(const struct candidate *candidate, const struct
                                  struct buffer *into);
 /* The text is valid until the next call. */
 const char *candidate_describe(const struct candidate *candidate);
+/* The inverse of candidate_describe. Returns false for any other text. */
+bool candidate_parse(const char *text, struct candidate *ret);

@@ -53,6 +53,7 @@ struct score {
 static struct {
     uint64_t seed, candidates, mutations, long_keys;
     bool has_no_limits, is_verbose;
+    char **given; /* descriptions of the candidates to try instead of a search; ends with NULL */
 } options = {.seed = 1, .candidates = 24, .long_keys = 8192};
 
 static struct world world;
@@ -167,12 +168,31 @@ static bool is_new(const struct candidate *candidate, uint32_t *hashes, uint64_t
     return true;
 }
 
-/* The first candidates are random. Most of the last ones are mutations of the worst so far. Returns how
- * many bounds were exceeded. */
-static unsigned search(struct chance *chance)
+static struct score worst[MEASURES_COUNT];
+
+static void try_candidate(struct candidate candidate)
 {
-    struct score worst[MEASURES_COUNT] = {0};
-    unsigned exceeded = 0;
+    struct score score = score_of(candidate);
+    for (enum measure each = 0; each < MEASURES_COUNT; each++)
+        if (score.values[each] >= worst[each].values[each])
+            worst[each] = score;
+}
+
+static void try_given(void)
+{
+    for (char **text = options.given; *text; text++) {
+        struct candidate candidate;
+        if (!candidate_parse(*text, &candidate)) {
+            printf("this is no candidate: %s\n", *text);
+            exit(2);
+        }
+        try_candidate(candidate);
+    }
+}
+
+/* The first candidates are random. Most of the last ones are mutations of the worst so far. */
+static void search(struct chance *chance)
+{
     uint32_t *hashes = memory_new_zeroed(options.candidates + 1, sizeof(*hashes));
     for (uint64_t i = 0; i < options.candidates; i++) {
         struct candidate candidate;
@@ -181,13 +201,16 @@ static unsigned search(struct chance *chance)
             candidate = is_random ? candidate_random(chance)
                                   : candidate_mutate(worst[i % MEASURES_COUNT].candidate, chance);
         } while (!is_new(&candidate, hashes, i));
-        struct score score = score_of(candidate);
-        for (enum measure each = 0; each < MEASURES_COUNT; each++)
-            if (score.values[each] >= worst[each].values[each])
-                worst[each] = score;
+        try_candidate(candidate);
     }
     free(hashes);
     printf("%llu histories, each with another command\n", (unsigned long long)options.candidates);
+}
+
+/* Returns how many bounds were exceeded. */
+static unsigned report(void)
+{
+    unsigned exceeded = 0;
     for (enum measure each = 0; each < MEASURES_COUNT; each++) {
         bool is_above = worst[each].values[each] > measures[each].bound;
         exceeded += is_above;
@@ -220,6 +243,7 @@ static void parse(int argc, char **argv)
         options.has_no_limits = options.has_no_limits || name == 'n';
         options.is_verbose = options.is_verbose || name == 'v';
     }
+    options.given = argv + optind;
 }
 
 static bool is_connected(void *context, uint64_t front)
@@ -244,5 +268,11 @@ int main(int argc, char **argv)
     measured =
         mmap(NULL, sizeof(*measured), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert(measured != MAP_FAILED);
-    return !take_free_pages() || search(&chance) ? 1 : 0;
+    if (!take_free_pages())
+        return 1;
+    if (*options.given)
+        try_given();
+    else
+        search(&chance);
+    return report() ? 1 : 0;
 }
