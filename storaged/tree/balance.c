@@ -196,6 +196,7 @@ static bool share_with_neighbour(struct tree *tree, struct tree_path *path, unsi
 void tree_make_space(struct tree *tree, struct tree_path *path, unsigned level, struct bytes key,
                      bool may_share)
 {
+    tree->reshapes++;
     if (level == 0) {
         tree_grow(tree, path);
         level = 1;
@@ -249,6 +250,7 @@ static int merge_with_right(struct tree *tree, uint8_t *parent, unsigned slot, e
         return -EBADMSG;
     uint8_t *into = pager_copy(tree->pager, &left_ref, type);
     assert(into);
+    tree->reshapes++;
     branch_set_child(parent, slot, left_ref);
     if (type == PAGE_BRANCH) {
         uint8_t *record =

@@ -77,18 +77,21 @@ bool pager_contains(struct pager *pager, uint64_t number, uint32_t run)
 }
 
 /* Committed pages are read from the file, and only newer ones from frames. While the frames of a
- * commit are being released, both have the same content. NULL: the page does not exist. */
-static const uint8_t *pager_find(struct pager *pager, struct page_ref ref, bool *ret_is_mapped)
+ * commit are being released, both have the same content. NULL: the page can only be in the file. */
+static const uint8_t *find_frame(const struct pager *pager, struct page_ref ref)
 {
-    bool exists = ref.number >= PAGE_METAS && ref.number < pager->freemap.pages;
-    *ret_is_mapped = false;
-    if (exists && ref.transaction > pager->committed && pager->frames[ref.number])
-        return pager->frames[ref.number];
-    if (!exists || ref.number >= pager->file_pages)
-        return pager_set_damage(pager, ref.number,
+    if (ref.transaction <= pager->committed || ref.number >= pager->freemap.pages)
+        return NULL;
+    return pager->frames[ref.number];
+}
+
+/* Returns the page without verifying it. NULL: it does not exist. */
+static const uint8_t *find_mapped(struct pager *pager, uint64_t number)
+{
+    if (number < PAGE_METAS || number >= pager->freemap.pages || number >= pager->file_pages)
+        return pager_set_damage(pager, number,
                                 "another page refers to it, but the file is shorter");
-    *ret_is_mapped = true;
-    return pager->map + ref.number * PAGE_BYTES;
+    return pager->map + number * PAGE_BYTES;
 }
 
 /* Only the first page of a run tells its length. */
@@ -100,14 +103,19 @@ static bool scout_finds_run(struct pager *pager, uint64_t number)
     return pages == 1 || scout_finds(pager, number, pages);
 }
 
+static const uint8_t *read_from_file(struct pager *pager, struct page_ref ref)
+{
+    if (!find_mapped(pager, ref.number) || (pager->scout && !scout_finds_run(pager, ref.number)))
+        return NULL;
+    const uint8_t *page = pager_find_verified(pager, ref);
+    return page ? page : pager_verify(pager, ref);
+}
+
 const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_type type)
 {
-    bool is_mapped;
-    const uint8_t *page = pager_find(pager, ref, &is_mapped);
-    if (pager->scout && is_mapped && !scout_finds_run(pager, ref.number))
-        return NULL;
-    if (is_mapped && !(page = pager_find_verified(pager, ref)))
-        page = pager_verify(pager, ref);
+    const uint8_t *page = find_frame(pager, ref);
+    if (!page)
+        page = read_from_file(pager, ref);
     if (!page)
         return NULL;
     if (page_transaction(page) != ref.transaction)
@@ -128,9 +136,8 @@ const uint8_t *pager_try_read(struct pager *pager, struct page_ref ref, enum pag
 
 bool pager_needs_disk(struct pager *pager, struct page_ref ref)
 {
-    bool is_mapped;
-    (void)pager_find(pager, ref, &is_mapped);
-    return is_mapped && !pager_find_verified(pager, ref) && !pager_is_cached(pager, ref.number, 1);
+    return !find_frame(pager, ref) && find_mapped(pager, ref.number) &&
+           !pager_find_verified(pager, ref) && !pager_is_cached(pager, ref.number, 1);
 }
 
 static bool is_written(const struct pager *pager, struct page_ref ref)
@@ -430,12 +437,14 @@ bool pager_may_drop_value(struct pager *pager, struct page_ref ref, uint32_t pag
  * verified. */
 bool pager_may_drop(struct pager *pager, struct page_ref ref, uint32_t pages)
 {
-    bool is_mapped;
-    const uint8_t *page = pager_find(pager, ref, &is_mapped);
-    if (!page)
-        return false;
-    if (is_mapped && pager_find_verified(pager, ref))
+    const uint8_t *page = find_frame(pager, ref);
+    if (!page) {
+        const uint8_t *mapped = find_mapped(pager, ref.number);
+        if (!mapped)
+            return false;
         page = pager_find_verified(pager, ref);
+        page = page ? page : mapped;
+    }
     if (page_number(page) == ref.number && page_transaction(page) == ref.transaction &&
         page_run(page) == pages && pages <= pager->freemap.pages - ref.number)
         return is_in_use(pager, ref.number, pages);

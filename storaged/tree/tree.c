@@ -84,14 +84,12 @@ static int search_again(struct tree *tree, struct bytes key, struct tree_path *p
     return search_from(tree, key, path, from);
 }
 
-/* Returns whether the slots of the trail still lead to a leaf. */
-static bool follow_trail(struct tree *tree, const struct tree_trail *trail, struct tree_path *path)
+/* Renews the references of a path after the tree was reshaped. Returns whether its slots still lead to
+ * a leaf. */
+static bool follow_slots(struct tree *tree, struct tree_path *path)
 {
-    if (trail->depth != tree->depth)
-        return false;
     for (unsigned level = 0; level + 1 < tree->depth; level++) {
         const uint8_t *page = pager_read(tree->pager, path->refs[level], PAGE_BRANCH);
-        path->slots[level] = trail->slots[level];
         if (!page || path->slots[level] >= node_count(page))
             return false;
         path->refs[level + 1] = branch_child(page, path->slots[level]);
@@ -99,13 +97,28 @@ static bool follow_trail(struct tree *tree, const struct tree_trail *trail, stru
     return true;
 }
 
+/* A leaf that is not in memory is read only if the key belongs to it, because no scout has fetched it
+ * otherwise. */
+static int search_along(struct tree *tree, struct bytes key, struct tree_trail *trail)
+{
+    struct tree_path *path = &trail->path;
+    path->refs[0] = tree->root;
+    if (trail->depth != tree->depth ||
+        (trail->reshapes != tree->reshapes && !follow_slots(tree, path)))
+        return search_from(tree, key, path, 0);
+    bool is_in_memory = pager_is_own(pager_transaction(tree->pager), path->refs[tree->depth - 1]);
+    return (is_in_memory ? tree_search_near : search_again)(tree, key, path);
+}
+
 static int search_with_trail(struct tree *tree, struct bytes key, struct tree_path *path)
 {
     struct tree_trail *trail = &tree->trails->by_first_byte[key.bytes[0] % TREE_TRAILS];
-    int code = follow_trail(tree, trail, path) ? search_again(tree, key, path)
-                                               : search_from(tree, key, path, 0);
+    int code = search_along(tree, key, trail);
     trail->depth = code ? 0 : tree->depth;
-    memcpy(trail->slots, path->slots, trail->depth * sizeof(*trail->slots));
+    trail->reshapes = tree->reshapes;
+    memcpy(path->refs, trail->path.refs, trail->depth * sizeof(*path->refs));
+    memcpy(path->slots, trail->path.slots, trail->depth * sizeof(*path->slots));
+    path->found = !code && trail->path.found;
     return code;
 }
 
@@ -271,6 +284,7 @@ static uint8_t *own_level(struct tree *tree, struct tree_path *path, unsigned le
     uint8_t *page = pager_copy(tree->pager, &path->refs[level], tree_level_type(tree, level));
     if (!page)
         return NULL;
+    tree->reshapes++;
     tree_skip_common(tree, page);
     if (level == 0) {
         tree->root = path->refs[0];
@@ -286,9 +300,9 @@ static uint8_t *own_level(struct tree *tree, struct tree_path *path, unsigned le
 uint8_t *tree_own_path(struct tree *tree, struct tree_path *path)
 {
     uint8_t *page = NULL;
+    uint64_t transaction = pager_transaction(tree->pager);
     unsigned level = 0;
-    while (level < tree->depth &&
-           pager_is_own(pager_transaction(tree->pager), path->refs[level])) /* already writable */
+    while (level < tree->depth && pager_is_own(transaction, path->refs[level])) /* writable */
         level++;
     for (; level < tree->depth; level++) {
         page = own_level(tree, path, level);

@@ -15,14 +15,23 @@
 
 #define TREE_DEPTH_MAX 24u /* enough for 2^23 leaves even if every page has only two records */
 
-/* The slots of the last searches, which tree_search tries first. That saves most comparisons while many
+/* The pages and slots that lead to a key, or to the place where it would be. Valid until the tree
+ * changes. */
+struct tree_path {
+    struct page_ref refs[TREE_DEPTH_MAX]; /* from the root to the leaf */
+    unsigned slots[TREE_DEPTH_MAX];
+    bool found;
+};
+
+/* The paths of the last searches, which tree_search tries first. That saves most of its work while many
  * keys are changed in their order. A trail is only a guess, so the tree may change in any way. Keys
  * that begin with different bytes have different trails, for the kinds of records in the system tree. */
 #define TREE_TRAILS 8u
 struct tree_trails {
     struct tree_trail {
-        uint32_t depth; /* of the tree at that time; 0: there was no search */
-        unsigned slots[TREE_DEPTH_MAX];
+        uint32_t depth;    /* of the tree at that time; 0: there was no search */
+        uint64_t reshapes; /* likewise; if the tree has more now, the references are stale */
+        struct tree_path path;
     } by_first_byte[TREE_TRAILS];
 };
 
@@ -32,6 +41,7 @@ struct tree {
     struct page_ref root;       /* number 0: the tree has no records and no pages */
     uint32_t depth;             /* 1: the root is a leaf */
     int32_t shrinkage;          /* recently removed bytes minus added ones (balance.c) */
+    uint64_t reshapes;          /* increases whenever pages are copied, split or merged */
 };
 
 struct tree tree_of(struct pager *pager, const struct tree_root *root);
@@ -40,14 +50,6 @@ struct tree_root tree_root(const struct tree *tree);
 void tree_begin(struct tree *tree);
 /* The opposite, if the tree has no records any more. */
 void tree_end(struct tree *tree);
-
-/* The pages and slots that lead to a key, or to the place where it would be. Valid until the tree
- * changes. */
-struct tree_path {
-    struct page_ref refs[TREE_DEPTH_MAX]; /* from the root to the leaf */
-    unsigned slots[TREE_DEPTH_MAX];
-    bool found;
-};
 
 /* Searches the key. path->found tells whether it exists. */
 int tree_search(struct tree *tree, struct bytes key, struct tree_path *path);

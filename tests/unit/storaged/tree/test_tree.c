@@ -115,8 +115,8 @@ START_TEST(test_tree_search_near_finds_the_same)
 }
 END_TEST
 
-/* The trail is kept while the tree grows and shrinks, so it is often wrong or leads nowhere. Long keys
- * make the tree deep. */
+/* The trail is kept while the tree grows and shrinks, and while its pages are copied after a checkpoint,
+ * so it is often wrong or leads nowhere. Long keys make the tree deep. */
 START_TEST(test_tree_search_with_a_trail_finds_the_same)
 {
     enum { KEYS = 3000, STEPS = 40000 };
@@ -144,6 +144,8 @@ START_TEST(test_tree_search_with_a_trail_finds_the_same)
             (void)put(store, key, sizeof(key), value, 1);
         else
             (void)del(store, key, sizeof(key));
+        if (i % 1000 == 0)
+            checkpoint(store);
     }
     ck_assert_uint_gt(depth_max, 4);
     store_close(store);
