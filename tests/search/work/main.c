@@ -53,7 +53,6 @@ struct score {
 static struct {
     uint64_t seed, candidates, mutations, long_keys;
     bool has_no_limits, is_verbose;
-    char **given; /* descriptions of the candidates to try instead of a search; ends with NULL */
 } options = {.seed = 1, .candidates = 24, .long_keys = 8192};
 
 static struct world world;
@@ -178,16 +177,14 @@ static void try_candidate(struct candidate candidate)
             worst[each] = score;
 }
 
-static void try_given(void)
+static void try_described(const char *text)
 {
-    for (char **text = options.given; *text; text++) {
-        struct candidate candidate;
-        if (!candidate_parse(*text, &candidate)) {
-            printf("this is no candidate: %s\n", *text);
-            exit(2);
-        }
-        try_candidate(candidate);
+    struct candidate candidate;
+    if (!candidate_parse(text, &candidate)) {
+        printf("this is no candidate: %s\n", text);
+        exit(2);
     }
+    try_candidate(candidate);
 }
 
 /* The first candidates are random. Most of the last ones are mutations of the worst so far. */
@@ -243,7 +240,6 @@ static void parse(int argc, char **argv)
         options.has_no_limits = options.has_no_limits || name == 'n';
         options.is_verbose = options.is_verbose || name == 'v';
     }
-    options.given = argv + optind;
 }
 
 static bool is_connected(void *context, uint64_t front)
@@ -270,9 +266,9 @@ int main(int argc, char **argv)
     assert(measured != MAP_FAILED);
     if (!take_free_pages())
         return 1;
-    if (*options.given)
-        try_given();
-    else
+    if (optind == argc)
         search(&chance);
+    for (int i = optind; i < argc; i++)
+        try_described(argv[i]);
     return report() ? 1 : 0;
 }
