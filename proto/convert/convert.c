@@ -53,12 +53,6 @@ static uint16_t from_previous(uint16_t type, struct wire_reader *body, struct bu
 
 static uint16_t to_previous(uint16_t type, struct wire_reader *body, struct buffer *space)
 {
-    if (type == PROTO_RETURNED) {
-        wire_put_u16(space, PROTO_STATUS_UNAVAILABLE);
-        wire_put_text(space, "raftd is stopping");
-        *body = wire_reader_of(space->bytes, space->length);
-        return PROTO_REFUSED;
-    }
     convert(type, body, MESSAGES_VERSION, MESSAGES_VERSION_MIN, space);
     return type;
 }

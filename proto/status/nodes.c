@@ -36,9 +36,8 @@ const struct format node_samples_format = {0, NO_MEMBERS, .record = &node_sample
 
 const struct format nodes_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
-const struct format nodes_ok_format = {sizeof(struct nodes_head),
-                                       MEMBERS(MEMBER(nodes_head, time_ms),
-                                               BLOB(nodes_head, status, 0, 65536),
-                                               NUMBERS(nodes_head, conditions), SINCE(11),
-                                               SNAPSHOT_PROGRESS_ROWS(nodes_head, snapshot.)),
-                                       .record = &node_sample_format};
+const struct format nodes_ok_format = {
+    sizeof(struct nodes_head),
+    MEMBERS(MEMBER(nodes_head, time_ms), BLOB(nodes_head, status, 0, 65536),
+            NUMBERS(nodes_head, conditions), SNAPSHOT_PROGRESS_ROWS(nodes_head, snapshot.)),
+    .record = &node_sample_format};

@@ -41,9 +41,7 @@ struct node_sample {
 
     /* Daemons. The memory is 0 if a daemon does not exist or did not answer. */
     uint64_t restarts[NODE_DAEMONS_MAX], memory_bytes[NODE_DAEMONS_MAX - 1];
-    /* Of the node; raftd sets it. For release 0.7, this is the memory of an eighth daemon, so it sends
-     * 0 and ignores what it receives. */
-    uint64_t memory_limit_bytes;
+    uint64_t memory_limit_bytes;       /* of the node; raftd sets it */
     uint64_t cpu_us[NODE_DAEMONS_MAX]; /* counters */
     uint64_t disk_free_bytes, disk_bytes;
 

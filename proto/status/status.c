@@ -31,7 +31,7 @@ const struct format store_status_format = {
             PROCESS(store_status), MEMBER(store_status, free_bytes),
             MEMBER(store_status, quota.bytes), MEMBER(store_status, quota.used_bytes),
             MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks),
-            MEMBER(store_status, oldest_ms), MEMBER(store_status, history.kept_bytes), SINCE(11),
+            MEMBER(store_status, oldest_ms), MEMBER(store_status, history.kept_bytes),
             MEMBER(store_status, scrub_percent))};
 
 /* ---- raftd ---- */
@@ -70,7 +70,7 @@ static const struct format member_format = {
             MEMBER(status_member, server.traits.stays_learner),
             MEMBER(status_member, server.traits.is_https), MEMBER(status_member, peer.bytes_sent),
             MEMBER(status_member, peer.bytes_received), HISTOGRAM(status_member, peer.round_trips),
-            SINCE(11), MEMBER(status_member, peer.incompatible))};
+            MEMBER(status_member, peer.incompatible))};
 
 const struct format raft_status_format = {
     sizeof(struct raft_status),
@@ -79,7 +79,7 @@ const struct format raft_status_format = {
         PROCESS(raft_status), MEMBER(raft_status, metrics.synced_index),
         MEMBER(raft_status, availability.reason.code), MEMBER(raft_status, availability.has_doubt),
         MEMBER(raft_status, availability.is_behind), MEMBER(raft_status, scrubbed_ms),
-        MEMBER(raft_status, repairs), SINCE(11), SNAPSHOT_PROGRESS_ROWS(raft_status, snapshot.)),
+        MEMBER(raft_status, repairs), SNAPSHOT_PROGRESS_ROWS(raft_status, snapshot.)),
     &member_format};
 
 static const struct format summary_member_format = {sizeof(struct status_member),

@@ -109,8 +109,6 @@ void health_on_report(struct health *health, uint64_t from, const struct peer_st
 /* The sender keeps even an outdated verdict until this node has admitted it. */
 void health_on_diverged(struct health *health, uint64_t from, uint64_t index)
 {
-    if (peers_version(health->peers, from) < HEALTH_VERDICTS_SINCE)
-        return;
     if (index <= health->replaced_index)
         peers_send_state(health->peers, from,
                          &(struct peer_state){.conditions = IS(state_differs)});

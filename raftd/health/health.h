@@ -16,8 +16,6 @@
 /* A dispute is shown if no third member decides it for so long, and ends if the opponent is as long silent. */
 #define HEALTH_DISPUTE_MS 5000u
 #define HEALTH_MARK_RETRY_MS 5000u
-/* Earlier releases let members that differ outvote others, and repeat a verdict that has ended. */
-#define HEALTH_VERDICTS_SINCE 11u
 
 /* The caller sets the first five members, and all others to zero. */
 struct health {

@@ -22,8 +22,7 @@ void snapshot_report_flush(struct snapshot_report *report)
         return;
     remember(report, &progress);
     for (uint32_t i = 0; i < members->count; i++)
-        if (peers_version(report->peers, members->numbers[i]) >= SNAPSHOT_REPORT_SINCE)
-            peers_send_progress(report->peers, members->numbers[i], &progress);
+        peers_send_progress(report->peers, members->numbers[i], &progress);
 }
 
 int snapshot_report_on_message(struct snapshot_report *report, uint64_t from,

@@ -7,7 +7,6 @@
 #include "proto/status/status.h"
 #include "raftd/replication/snapshot_out.h"
 
-#define SNAPSHOT_REPORT_SINCE 11u /* the MESSAGES_VERSION of a member that understands it */
 #define SNAPSHOT_REPORT_MS 500u
 #define SNAPSHOT_REPORT_AGE_MS_MAX 10000u
 

@@ -33,18 +33,20 @@ RELEASED_ANCHORS = {
     "backup-restore.md": ("point-in-time-recovery",),
     "bootstrap.md": ("how-a-cluster-is-founded", "safeguards-against-a-second-cluster"),
     "clocks.md": ("changes-are-dated-in-the-future",),
-    "clustering.md": ("membership-with-etcdctl", "quorum-loss", "replace-a-node", "scale-with-a-file"),
-    "damage.md": ("repair", "what-needs-an-operator"),
+    "clustering.md": ("membership-with-etcdctl", "quorum-loss", "replace-a-node", "replace-only-the-data",
+                      "scale-with-a-file"),
+    "damage.md": ("members-with-different-data", "repair", "what-needs-an-operator"),
     "install.md": ("data-directory",),
     "log-events.md": ("log-events",),
-    "monitoring.md": ("degraded-nodes", "log-events", "sick-nodes"),
+    "monitoring.md": ("degraded-nodes", "log-events", "prometheus-and-grafana", "sick-nodes"),
     "quota.md": ("set-a-quota", "when-the-quota-is-reached"),
     "rotation.md": ("client-certificates",),
-    "security.md": ("authentication", "initial-token", "peer-encryption", "tls"),
+    "security.md": ("after-a-salvage", "authentication", "crypto-policies", "initial-token", "peer-encryption", "tls"),
     "tls.md": ("browser-certificates", "mtls"),
-    "troubleshooting.md": ("a-new-node-is-not-ready", "clock-skew", "daemon-down", "disk-full",
+    "troubleshooting.md": ("a-new-node-is-not-ready", "a-snapshot-takes-long", "clock-skew", "daemon-down", "disk-full",
                            "errors-or-high-latency", "history-dropped", "out-of-memory", "port-in-use",
                            "slow-disk", "unreachable-member"),
+    "upgrade.md": ("a-skipped-release",),
     **dict.fromkeys(("configuration.md", "containers.md", "etcd.md", "helm.md", "limits.md", "move.md",
                      "point-in-time.md", "quorum-loss.md"), ("",))}
 # The further links of released READMEs. Never remove one.
@@ -54,7 +56,7 @@ RELEASED_README_LINKS = """
     concepts.md#quorum config-files.md containers.md#compose etcd.md#migration-from-etcd-or-consul
     etcd.md#tested-clients etcd-differences.md incidents.md#what-fills-the-store incidents.md#who-changed-this-key
     limits.md#large-deletes move-back.md move-offline.md performance.md#where-etcd-is-better platforms.md production.md
-    sizing.md tour.md undo.md undo-kubernetes.md upgrade.md""".split()
+    performance.md#failover sizing.md tour.md undo.md undo-kubernetes.md upgrade.md""".split()
 # Pages that were merged into others, with their headings. Only links of earlier releases lead to them.
 MERGED = {
     "api-sizes.md": ("Over HTTP", "Growth", "Options"),

@@ -489,7 +489,7 @@ class Three(Case):
 
 
 class Previous(Case):
-    """Beside a program of the previous release, a restart may fail requests, but only as it did then."""
+    """Beside a program of the previous release, a restart fails no request either."""
 
     def test_each_program(self):
         for name in "launch", *DAEMONS:
@@ -501,12 +501,7 @@ class Previous(Case):
                 node.release = self.programs(dict.fromkeys(older, node.release))
                 with Load(node.start()) as load:
                     self.restart_under([load], node, ["storaged", "raftd"])
-                print(name, collections.Counter(each[:2] for each in load.failures))
-                self.assertEqual([each for each in load.failures if each[1] not in (503, 504, "UNAVAILABLE")], [])
-                if name in ("storaged", "etcdd"):
-                    self.assertEqual([each for each in load.failures if not each[0].startswith("grpc")], [])
-                if name in ("storaged", "httpd"):
-                    self.assertEqual([each for each in load.failures if each[0].startswith("grpc")], [])
+                self.assertEqual(load.failures, [])
                 self.check_written_once(load)
 
 

@@ -159,27 +159,21 @@ START_TEST(test_messages_of_the_previous_release_are_converted_in_both_direction
 }
 END_TEST
 
-START_TEST(test_refusals_are_not_converted)
+START_TEST(test_frozen_messages_are_not_converted)
 {
-    struct buffer space = {0};
-    struct wire_reader body = wire_reader_of("no", 2);
-    ck_assert_uint_eq(converter()->to_send(PROTO_REFUSED, &body, &space), PROTO_REFUSED);
-    ck_assert_uint_eq(converter()->received(PROTO_REFUSED, &body, &space), PROTO_REFUSED);
-    ck_assert(body.left == 2 && !body.failed && !space.bytes);
-}
-END_TEST
-
-START_TEST(test_previous_release_gets_a_refusal_instead_of_its_call)
-{
-    struct buffer space = {0};
-    struct wire_reader body = wire_reader_of("call", 4);
-    ck_assert_uint_eq(converter()->to_send(PROTO_RETURNED, &body, &space), PROTO_REFUSED);
-    ck_assert_uint_eq(wire_get_u16(&body), PROTO_STATUS_UNAVAILABLE);
-    buffer_free(&space);
+    for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
+        struct buffer space = {0};
+        struct wire_reader body = wire_reader_of("no", 2);
+        if (extensible_format(entry->number))
+            continue;
+        ck_assert_uint_eq(converter()->to_send(entry->number, &body, &space), entry->number);
+        ck_assert_uint_eq(converter()->received(entry->number, &body, &space), entry->number);
+        ck_assert(body.left == 2 && !body.failed && !space.bytes);
+    }
 }
 END_TEST
 
 UNIT_MAIN("convert", test_members_of_later_versions_are_left_out_and_read_as_zeros,
           test_only_local_reads_and_status_grow,
           test_messages_of_the_previous_release_are_converted_in_both_directions,
-          test_refusals_are_not_converted, test_previous_release_gets_a_refusal_instead_of_its_call)
+          test_frozen_messages_are_not_converted)

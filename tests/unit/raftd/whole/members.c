@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-struct members members = {.stored_max = UINT64_MAX, .version = MESSAGES_VERSION};
+struct members members = {.stored_max = UINT64_MAX};
 
 static struct buffer replies; /* of struct raft_message */
 static uint64_t arrived[4 * RAFT_MEMBERS_MAX];
@@ -159,7 +159,7 @@ REPLACE(bool, peers_may_have_ended, struct peers *peers, uint64_t number, uint64
 
 REPLACE(uint16_t, peers_version, const struct peers *peers, uint64_t number)
 {
-    return members.version;
+    return MESSAGES_VERSION;
 }
 
 REPLACE(struct peers_counters, peers_counters, const struct peers *peers, uint64_t number)

@@ -130,12 +130,9 @@ static bool differs(void)
     return found->own.conditions & IS(state_differs);
 }
 
-START_TEST(test_verdict_of_another_member_is_believed_unless_its_release_is_earlier)
+START_TEST(test_verdict_of_another_member_is_believed)
 {
     world_start(3);
-    members.version = HEALTH_VERDICTS_SINCE - 1;
-    events_on_diverged(&raftd, OTHER, storaged.applied_index);
-    members.version = MESSAGES_VERSION;
     ck_assert(!differs());
     events_on_diverged(&raftd, OTHER, storaged.applied_index);
     ck_assert(differs());
@@ -293,7 +290,7 @@ UNIT_MAIN("health", test_leader_whose_storaged_crashes_in_a_loop_hands_over,
           test_leader_that_differs_hands_over_and_serves_nothing,
           test_member_that_differs_is_no_successor,
           test_disputed_state_is_not_copied_until_the_opponent_has_stopped,
-          test_verdict_of_another_member_is_believed_unless_its_release_is_earlier,
+          test_verdict_of_another_member_is_believed,
           test_verdict_ends_only_when_the_store_is_replaced,
           test_mark_is_written_as_soon_as_possible_and_outlasts_other_conditions,
           test_slow_leader_hands_over_to_a_faster_quorum_and_later_each_time,

@@ -102,9 +102,8 @@ extern struct members {
     bool is_full;          /* there is no space for a call to them */
     bool is_blocked;       /* the socket to them is full */
     uint64_t abandoned;    /* the last member whose silent connections were to be closed */
-    uint16_t version;
-    size_t url_bytes; /* of invited nodes */
-    bool is_inviting; /* an invitation has been neither answered nor ended */
+    size_t url_bytes;      /* of invited nodes */
+    bool is_inviting;      /* an invitation has been neither answered nor ended */
     bool ignores_invitations;
     unsigned appends; /* with entries */
     size_t batch_records_max, batch_bytes_max;
