@@ -15,6 +15,12 @@
 /* So a change of members still ends within LIMIT_MEMBERS_MS_MAX. */
 #define TIMEOUTS_EXTENSION_MS_MAX 50000u
 
+/* These two concern the daemons of one node (the timeline in proto/README.md). A daemon that has
+ * exited is normally connected again within this time: */
+#define TIMEOUTS_DAEMON_MS 2000u
+/* A daemon that has run for so long is not in a crash loop. */
+#define TIMEOUTS_STABLE_MS 3000u
+
 /* Another node counts as failed if it leaves a question unanswered for so long. */
 static inline uint64_t timeouts_silence_ms(uint64_t election_ms)
 {

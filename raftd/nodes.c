@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/memory_limit.h"
+#include "common/timeouts.h"
 #include "proto/commands/key_budget.h"
 #include "proto/message.h"
 #include "proto/status/process.h"
@@ -12,7 +13,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define STEADY_AGE_MS 3000u
 #define STEADY_GAP_MS (2 * NODE_SAMPLE_MS + 1000u) /* one restart may spoil one sample */
 
 /* When the last sample of a steady httpd has arrived. */
@@ -147,7 +147,7 @@ static void note_httpd(struct nodes *nodes, uint64_t member, const struct node_s
         if (nodes->steady[i].member == member || nodes->steady[i].arrived_ms < place->arrived_ms)
             place = &nodes->steady[i];
     /* The difference is large, too, if the clock was set back. */
-    if (sample->time_ms - sample->started_ms[NODE_HTTPD] >= STEADY_AGE_MS)
+    if (sample->time_ms - sample->started_ms[NODE_HTTPD] >= TIMEOUTS_STABLE_MS)
         *place = (struct steady){member, loop_now_ms(nodes->raftd->loop)};
 }
 

@@ -93,16 +93,15 @@ int inherit_shared_fd(void)
     return fd > STDERR_FILENO && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? fd : -1;
 }
 
-void inherit_mark_restart(int shared_fd, enum inherit_restart daemon, bool is_restarting)
+void inherit_set_mark(int shared_fd, enum inherit_mark mark, bool is_set)
 {
-    struct flock lock = {
-        .l_type = is_restarting ? F_WRLCK : F_UNLCK, .l_start = daemon, .l_len = 1};
-    (void)fcntl(shared_fd, F_SETLK, &lock); /* without it, the restart looks like a crash */
+    struct flock lock = {.l_type = is_set ? F_WRLCK : F_UNLCK, .l_start = mark, .l_len = 1};
+    (void)fcntl(shared_fd, F_SETLK, &lock); /* without it, requests wait for the grace period */
 }
 
-bool inherit_is_restarting(enum inherit_restart daemon)
+bool inherit_has_mark(enum inherit_mark mark)
 {
-    struct flock lock = {.l_type = F_WRLCK, .l_start = daemon, .l_len = 1};
+    struct flock lock = {.l_type = F_WRLCK, .l_start = mark, .l_len = 1};
     int fd = inherit_shared_fd();
     return fd >= 0 && !fcntl(fd, F_GETLK, &lock) && lock.l_type != F_UNLCK;
 }

@@ -37,15 +37,17 @@ int inherit_listen_fd(void);
 /* Returns the descriptor, or -1 if there is none. */
 int inherit_shared_fd(void);
 
-/* While the launcher restarts a daemon on purpose, it locks this byte of the front ends' shared
+/* While the launcher restarts a daemon, it locks this byte of the front ends' shared
  * memory. A lock needs no disk, ends with the launcher, and means nothing to other releases. */
-enum inherit_restart {
+enum inherit_mark {
     INHERIT_RESTART_STORAGED = 1024,
     INHERIT_RESTART_RAFTD = 1025,
     INHERIT_RESTART_FRONT = 1026, /* any of them; a front end looks at it once, after SIGTERM */
 };
-void inherit_mark_restart(int shared_fd, enum inherit_restart daemon, bool is_restarting);
-bool inherit_is_restarting(enum inherit_restart daemon);
+/* The byte that it locks after the command `stop` for that daemon. */
+#define INHERIT_STOP_OF(restart) ((enum inherit_mark)((restart) + 16))
+void inherit_set_mark(int shared_fd, enum inherit_mark mark, bool is_set);
+bool inherit_has_mark(enum inherit_mark mark);
 
 /* Pass a descriptor to a child that already runs, over a socket pair. -1: the parent has closed it. */
 void inherit_send_fd(int socket_fd, int fd);

@@ -272,7 +272,7 @@ static void advance_reload(struct control *control)
             roll_back(control, service);
         else if (service->state != STATE_READY && service->state != STATE_STOPPED)
             return;
-        else if (!kind_is_front(service->kind) && loop_timer_is_set(&service->planned_timer) &&
+        else if (!kind_is_front(service->kind) && loop_timer_is_set(&service->restart_timer) &&
                  node_is_catching_up(node))
             return; /* the front ends still hold requests, which they could not finish */
     }

@@ -2,6 +2,7 @@
  * LAUNCH_BLOCKED_MS involves other machines. */
 #pragma once
 
+#include "common/limits.h"
 #include "common/timeouts.h"
 
 /* The delay before a daemon that has exited is started again. It doubles from MIN to MAX, less up
@@ -27,14 +28,14 @@
  * waited for, because the first node of a stopped cluster always takes this time. */
 #define LAUNCH_BLOCKED_MS(heartbeat_ms) timeouts_with_distance_ms(heartbeat_ms, 3000u)
 /* A command that has started raftd or storaged waits at least so long, until httpd and etcdd have
- * connected to it: twice LIMIT_RECONNECT_MS_MAX. */
-#define LAUNCH_RECONNECT_MS 200u
+ * connected to it. */
+#define LAUNCH_RECONNECT_MS (2u * LIMIT_RECONNECT_MS_MAX)
 
-/* Requests wait for a planned restart of raftd or storaged for so long after it has begun. Then they are
- * refused, as after a crash. This is twice the time limit of a write. */
-#define LAUNCH_PLANNED_MS_MAX 10000u
+/* Requests wait for so long after a planned restart of raftd or storaged has begun, or after a single
+ * crash. Then they are refused. */
+#define LAUNCH_RESTART_MS_MAX (2u * LIMIT_WRITE_MS_MAX)
 /* The same after the new process is ready: enough to connect, and for an election. */
-#define LAUNCH_PLANNED_READY_MS_MAX 3000u
+#define LAUNCH_RESTART_READY_MS_MAX 3000u
 
 /* A daemon that is ready but has not sent WATCHDOG=1 for this time is killed and started again.
  * Clients may have to wait for this, so the time is short. Daemons send the message every 2.5
@@ -43,6 +44,10 @@
  * daemons can send a message in the next one. */
 #define LAUNCH_WATCHDOG_MS 10000u
 #define LAUNCH_WATCHDOG_PERIODS 2u
+_Static_assert(
+    LAUNCH_BACKOFF_READY_MS_MAX + LAUNCH_RECONNECT_MS < TIMEOUTS_DAEMON_MS &&
+        TIMEOUTS_DAEMON_MS < LIMIT_WRITE_MS_MAX && LIMIT_WRITE_MS_MAX < LAUNCH_WATCHDOG_MS,
+    "a write outlasts a restart, and no daemon is killed while it could still serve one");
 
 /* A log line of a daemon. Longer lines are split. With its prefix, a line fits into one atomic
  * write to a pipe (PIPE_BUF, 4096). */

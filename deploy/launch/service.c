@@ -229,28 +229,33 @@ static void act_note_exit(struct service *service)
         logger_info("child_stopped", "child=%s reason=\"%s\"", service->name, service->last_exit);
 }
 
-/* ---- planned restarts ---- */
+/* ---- marks for the front ends ---- */
 
-static void end_planned(void *context)
+static void end_restart(void *context)
 {
     struct service *service = context;
-    loop_timer_cancel(service->loop, &service->planned_timer);
-    inherit_mark_restart(service->share_fd, service->mark, false);
+    loop_timer_cancel(service->loop, &service->restart_timer);
+    inherit_set_mark(service->share_fd, service->mark, false);
 }
 
-/* Called for each new state, before its action: the mark precedes SIGTERM. */
-static void update_planned(struct service *service)
+/* Called for each new state, before its action: a mark precedes SIGTERM. */
+static void update_marks(struct service *service)
 {
-    struct loop_timer *timer = &service->planned_timer;
+    struct loop_timer *timer = &service->restart_timer;
     uint64_t now_ms = clock_monotonic_ms();
-    if (service->state == STATE_RESTARTING) {
-        inherit_mark_restart(service->share_fd, service->mark, true);
-        loop_timer_set(service->loop, timer, now_ms + LAUNCH_PLANNED_MS_MAX, end_planned, service);
-    } else if (service->state == STATE_READY && loop_timer_is_set(timer)) {
-        loop_timer_set(service->loop, timer, now_ms + LAUNCH_PLANNED_READY_MS_MAX, end_planned,
+    enum state state = service->state;
+    bool is_single_crash = state == STATE_BACKOFF && service->mark != INHERIT_RESTART_FRONT &&
+                           service->ready_ms && now_ms >= service->ready_ms + TIMEOUTS_STABLE_MS;
+    inherit_set_mark(service->share_fd, INHERIT_STOP_OF(service->mark),
+                     state == STATE_STOPPING || state == STATE_STOPPED);
+    if (state == STATE_RESTARTING || is_single_crash) {
+        inherit_set_mark(service->share_fd, service->mark, true);
+        loop_timer_set(service->loop, timer, now_ms + LAUNCH_RESTART_MS_MAX, end_restart, service);
+    } else if (state == STATE_READY && loop_timer_is_set(timer)) {
+        loop_timer_set(service->loop, timer, now_ms + LAUNCH_RESTART_READY_MS_MAX, end_restart,
                        service);
-    } else if (service->state != STATE_STARTING) {
-        end_planned(service);
+    } else if (state != STATE_STARTING) {
+        end_restart(service);
     }
 }
 
@@ -278,7 +283,7 @@ void service_event(struct service *service, enum event event)
     bool is_new = service->state != transition.next;
     service->state = transition.next;
     if (is_new && service->mark)
-        update_planned(service);
+        update_marks(service);
     actions[transition.action](service);
 }
 

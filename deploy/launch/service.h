@@ -79,8 +79,8 @@ struct service {
 
     /* For the front ends, which wait for a planned restart. */
     int share_fd;
-    enum inherit_restart mark;       /* 0: none */
-    struct loop_timer planned_timer; /* set while the mark is */
+    enum inherit_mark mark;          /* 0: none */
+    struct loop_timer restart_timer; /* set while the mark is */
 };
 
 /* Handles a command. */

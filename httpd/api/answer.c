@@ -7,6 +7,7 @@
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/writes/key_limits.h"
 #include "httpd/backend/writes/writes.h"
+#include "httpd/http/route.h"
 #include "proto/message.h"
 
 #include <stdio.h>
@@ -109,7 +110,7 @@ void answer_too_many_keys(struct request *request)
 void answer_unavailable(struct request *request, const char *detail)
 {
     struct problem problem;
-    if (reconnect_await_restart(request))
+    if ((request->method & READ_METHODS) && reconnect_try_await(request))
         return;
     problem_set(&problem, HTTP_SERVICE_UNAVAILABLE, "%s", detail);
     set_leader(&problem, NULL);
@@ -150,7 +151,8 @@ void answer_status(struct request *request, unsigned status, const struct leader
         answer_not_leader(request, hint);
         return;
     }
-    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_await_restart(request))
+    if (status == PROTO_STATUS_UNAVAILABLE && (request->method & READ_METHODS) &&
+        reconnect_try_await(request))
         return;
     if (status == PROTO_STATUS_NO_TOKEN && access_is_outdated(request->front))
         status = PROTO_STATUS_UNAVAILABLE;

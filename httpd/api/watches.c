@@ -388,7 +388,7 @@ static void refuse_event_source(struct request *request, const char *reason)
 static void refuse(struct request *request, unsigned status)
 {
     const char *reason = liveness_reason(request->front->liveness), *accept = request->head.accept;
-    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_await_restart(request))
+    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_try_await(request))
         return;
     if (is_endless(request->data) && accept && !strcmp(accept, "text/event-stream"))
         refuse_event_source(request, reason);

@@ -4,6 +4,7 @@
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/auth/initial_token.h"
 #include "httpd/backend/auth/refresh.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/pulse.h"
 #include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/daemons/rpc.h"
@@ -75,9 +76,8 @@ static void at_turn_end(void *context)
         return;
     }
     uint32_t conditions = front_conditions(front);
-    if (diversion_at_turn_end(front, conditions))
-        reconnect_serve(front); /* they need not wait any longer */
-    reconnect_at_turn_end(front);
+    diversion_at_turn_end(front, conditions);
+    reconnect_at_turn_end(front, outage_at_turn_end(front, conditions));
     availability_tell_forwarding(front);
     initial_token_at_turn_end(front);
     upgrade_at_turn_end(front);
@@ -121,7 +121,6 @@ static void on_upstream_up(struct front *front, enum upstream_peer peer)
     else
         access_on_up(front->access);
     release_if_ready(front);
-    reconnect_serve(front);
 }
 
 static int open_server(struct front *front, struct server *server, int listen_fd,
@@ -149,7 +148,6 @@ static int open_server(struct front *front, struct server *server, int listen_fd
 int front_open(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
     front->on_upstream_up = on_upstream_up;
-    front->pulse.on_return = reconnect_serve;
     front->on_tokens = on_tokens;
     front->on_refusal = audit_refusal;
     front->on_barrier = renewals_on_barrier;

@@ -2,6 +2,7 @@
  * folder does not know. front.c creates and frees the modules. */
 #pragma once
 
+#include "common/bus/bus.h"
 #include "common/config/config.h"
 #include "common/loop.h"
 #include "httpd/http/request.h"
@@ -13,6 +14,20 @@ struct leader_hint;
 
 enum upstream_peer { UPSTREAM_RAFTD, UPSTREAM_STORAGED, UPSTREAMS_COUNT };
 
+enum upstream_state {
+    UPSTREAM_UP,
+    UPSTREAM_EXPECTED, /* it is restarting, on purpose or after a crash */
+    UPSTREAM_HUNG,     /* only raftd (pulse.h); calls to storaged wait for their own deadlines */
+    UPSTREAM_DOWN,     /* it was stopped, or one of the last two states has lasted */
+    UPSTREAM_STATES,
+};
+
+struct diversion_sum {
+    uint64_t ms;      /* with certain conditions, since the node has last healed */
+    uint64_t seen_ms; /* when it last had one */
+    bool is_growing, must_heal;
+};
+
 /* The connection to raftd or storaged. */
 struct upstream {
     struct front *front;
@@ -20,8 +35,11 @@ struct upstream {
     struct bus_client *client;
     uint64_t connections;                  /* how often it was connected */
     const struct bus_converter *converter; /* NULL, unless it is of the previous release */
-    struct loop_timer restart_timer;       /* looks for the end of a planned restart */
-    bool was_restarting;                   /* at the end of the last turn */
+    /* outage.h; the first two as of the end of the last turn. */
+    enum upstream_state state;
+    bool is_overdue; /* its outages have used up the grace period */
+    struct diversion_sum outages;
+    struct loop_timer timer;
 };
 
 /* Counts refusals, so that a client cannot flood the audit log (audit.h). */
@@ -36,17 +54,12 @@ struct pulse {
     struct loop_timer timer;
     unsigned calls_in_flight; /* to raftd */
     bool is_asked, is_lost;
-    void (*on_return)(struct front *front); /* raftd responds again */
 };
 
 /* Decides whether clients are sent away (diversion.h). */
 struct diversion {
     uint8_t kind; /* of the availability; with another one, the sums begin again */
-    struct diversion_sum {
-        uint64_t ms;      /* with conditions of this level, since the node has last healed */
-        uint64_t seen_ms; /* when it last had one */
-        bool is_growing, must_heal;
-    } sums[CLIENTS_LEVELS];
+    struct diversion_sum sums[CLIENTS_LEVELS];
     enum clients level;   /* of a member: the highest one whose sum has reached the patience */
     struct reason reason; /* for that */
     uint64_t changed_ms;
@@ -123,3 +136,9 @@ struct front {
     struct gather *gather;
     struct slow *slow;
 };
+
+static inline bool upstream_is_connected(const struct front *front, enum upstream_peer peer)
+{
+    const struct bus_client *client = front->upstreams[peer].client;
+    return client && bus_client_is_up(client);
+}

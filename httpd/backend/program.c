@@ -34,7 +34,7 @@ static void on_stop_signal(void *context, int signal_number)
 {
     logger_info("draining", "signal=%d", signal_number);
     inherit_notify("STOPPING=1");
-    if (inherit_is_restarting(INHERIT_RESTART_FRONT))
+    if (inherit_has_mark(INHERIT_RESTART_FRONT))
         drain_when_retired(context);
     else
         front_drain(context);

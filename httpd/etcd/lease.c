@@ -1,6 +1,7 @@
 #include "httpd/etcd/lease.h"
 
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/writes/renewals.h"
 #include "httpd/etcd/rpc/call.h"
@@ -351,7 +352,7 @@ static void check_raftd(void *context)
 {
     struct keep_alives *stream = context;
     struct front *front = stream->duplex.front;
-    if (front->pulse.is_lost)
+    if (outage_action(front, OUTAGE_RENEWAL) == OUTAGE_REFUSE)
         duplex_end(&stream->duplex, etcd_error_of_status(PROTO_STATUS_UNAVAILABLE));
     else
         loop_timer_set(front->loop, &stream->check, loop_now_ms(front->loop) + CHECK_MS,

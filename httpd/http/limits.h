@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/limits.h"
+#include "common/timeouts.h"
 
 /* ---- the head of a request ---- */
 
@@ -307,9 +308,6 @@
 /* ---- waiting ---- */
 
 #define HTTPD_STALE_READ_MS_MAX 3000u /* then 503 */
-/* How long requests wait for raftd or storaged to be connected again (backend/daemons/reconnect.h). They connect
- * within a second after they have started. Then 503. */
-#define HTTPD_RECONNECT_MS_MAX 2000u
 /* The same at a given revision: until storaged has applied it and searched the history. */
 #define HTTPD_PAST_READ_MS_MAX 8000u
 #define HTTPD_PAGE_MS 60000u           /* requests are forwarded after a write of a web page */

@@ -111,7 +111,7 @@ static struct share_part *next_part(const struct share_part *part, enum share_ki
 static void note_start(struct share_part *part)
 {
     uint64_t now_ms = clock_monotonic_ms();
-    bool was_short = part->started_ms && now_ms - part->started_ms < SHARE_SHORT_LIFE_MS;
+    bool was_short = part->started_ms && now_ms - part->started_ms < TIMEOUTS_STABLE_MS;
     part->short_lives = was_short ? part->short_lives + 1 : 0;
     part->started_ms = now_ms;
 }
@@ -127,7 +127,7 @@ void share_open(enum share_kind kind)
     share_fd = inherit_shared_fd();
     share = map_common(share_fd);
     if (!share) {
-        share_fd = -1; /* it stays open for inherit_is_restarting */
+        share_fd = -1; /* it stays open for inherit_has_mark */
         share = memory_new_zeroed(1, sizeof(*share));
     }
     if (share_fd >= 0)

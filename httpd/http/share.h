@@ -19,9 +19,8 @@
 #include <stdint.h>
 
 #define SHARE_CALLS_MAX 64u
-/* A crash loop has so many processes that are replaced within this time. */
+/* A crash loop has so many processes that are replaced within TIMEOUTS_STABLE_MS. */
 #define SHARE_SHORT_LIVES 3u
-#define SHARE_SHORT_LIFE_MS 3000u
 #define SHARE_PATH_BYTES 64u /* longer paths are truncated */
 
 struct route;

@@ -5,6 +5,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
+#include "common/timeouts.h"
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
@@ -544,7 +545,7 @@ static void feed_on_down(void *context)
     feed->asked = feed->must_send_again = false;
     feed->silent_since_ms = 0;
     feed->down_since_ms = loop_now_ms(feed->options.loop);
-    if (feed->down_since_ms - feed->up_since_ms >= FEED_STABLE_MS)
+    if (feed->down_since_ms - feed->up_since_ms >= TIMEOUTS_STABLE_MS)
         feed->outages_ms = 0;
     loop_timer_cancel(feed->options.loop, &feed->ask_timer);
     logger_warning("storaged_disconnected", "applied_index=%llu",

@@ -22,7 +22,6 @@
 
 /* APPLY messages in flight: storaged works on one while the others are being transferred. */
 #define FEED_CALLS_MAX 4u
-#define FEED_STABLE_MS 3000u /* see feed_outage_ms */
 /* Proposals are refused if storaged has been disconnected, or has not answered, for so long. */
 #define FEED_DISCONNECTED_MS_MAX 1000u
 #define FEED_SILENCE_MS_MAX 5000u
@@ -78,7 +77,7 @@ bool feed_is_up(const struct feed *feed);
 /* False if storaged has been disconnected for FEED_DISCONNECTED_MS_MAX, silent for
  * FEED_SILENCE_MS_MAX, or if its store is unusable. */
 bool feed_is_responsive(const struct feed *feed);
-/* How long storaged has been disconnected, with the outages before, unless it ran for FEED_STABLE_MS in
+/* How long storaged has been disconnected, with the outages before, unless it ran for TIMEOUTS_STABLE_MS in
  * between. 0: it is connected. */
 uint64_t feed_outage_ms(const struct feed *feed);
 /* For how long a reply of storaged has been due (see FEED_LARGE_BYTES). */

@@ -323,6 +323,8 @@ test('reload', find_program('operation/reload.py'), suite: 'integration', timeou
 planned_restart = find_program('operation/planned_restart.py')
 test('planned_restart', planned_restart, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Single', 'Gated'])
+test('daemon_outages', find_program('operation/daemon_outages.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: meson.project_build_root())
 test('planned_restart_long', planned_restart, suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
   args: [meson.project_build_root(), 'Single', 'Large', 'Hanging', 'GatedThree', 'Three'], env: {'CONURE_ROUNDS': '5'})
 test('planned_restart_with_previous', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'],

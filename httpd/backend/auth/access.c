@@ -1,6 +1,7 @@
 #include "httpd/backend/auth/access.h"
 
 #include "common/buffer.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/status/availability_watch.h"
@@ -504,7 +505,8 @@ static int ask_for_token(const struct request *request, struct problem *problem)
 {
     const struct front *front = request->front;
     bool has_outage = (front->availability.conditions & IS(no_leader)) ||
-                      !availability_may_be_member(front) || !upstreams_are_up(front) ||
+                      !availability_may_be_member(front) ||
+                      outage_action(front, OUTAGE_READ) != OUTAGE_PROCEED ||
                       request->knowledge == KNOWLEDGE_UNOBTAINABLE;
     bool is_certain = front->config->initial_token_file[0] ||
                       (has_outage && request->route->access == ACCESS_TOKEN);
@@ -639,7 +641,7 @@ static int check_tokens_are_known(const struct request *request, struct problem 
     problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                 "storaged %s, so this node does not know who may use it",
                 access->is_outdated ? "cannot read the tokens or users" : "is not available");
-    problem->is_undecided = upstream_is_restarting(request->front, UPSTREAM_STORAGED);
+    problem->is_undecided = outage_action(request->front, OUTAGE_LOCAL_READ) == OUTAGE_WAIT;
     return HTTP_SERVICE_UNAVAILABLE;
 }
 

@@ -1,8 +1,8 @@
 #include "httpd/backend/auth/refresh.h"
 
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
-#include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/reads.h"
 #include "httpd/backend/status/diversion.h"
 #include "proto/message.h"
@@ -21,7 +21,7 @@ struct refresh {
 static void end_round(struct refresh *refresh, enum request_knowledge knowledge)
 {
     refresh->is_in_round = false;
-    if (knowledge != KNOWLEDGE_CURRENT && upstreams_are_restarting(refresh->front))
+    if (knowledge != KNOWLEDGE_CURRENT && outage_action(refresh->front, OUTAGE_READ) == OUTAGE_WAIT)
         while (!TAILQ_EMPTY(&refresh->confirming))
             request_move(TAILQ_FIRST(&refresh->confirming), &refresh->waiting);
     while (!TAILQ_EMPTY(&refresh->confirming))
@@ -62,7 +62,8 @@ void refresh_at_turn_end(struct refresh *refresh)
 {
     struct front *front = refresh->front;
     front->is_refreshing = refresh->is_in_round || !TAILQ_EMPTY(&refresh->waiting);
-    if (!front->is_refreshing || refresh->is_in_round || upstreams_are_restarting(front))
+    if (!front->is_refreshing || refresh->is_in_round ||
+        outage_action(front, OUTAGE_READ) == OUTAGE_WAIT)
         return;
     if (loop_now_ms(front->loop) < refresh->next_round_ms) {
         loop_again_at(front->loop, &refresh->timer, refresh->next_round_ms);
@@ -83,8 +84,7 @@ static void on_timeout(struct request *request)
 bool refresh_hold(struct request *request)
 {
     struct front *front = request->front;
-    if (request->knowledge != KNOWLEDGE_LOCAL || !upstream_is_expected(front, UPSTREAM_RAFTD) ||
-        !upstream_is_expected(front, UPSTREAM_STORAGED))
+    if (request->knowledge != KNOWLEDGE_LOCAL || outage_action(front, OUTAGE_READ) == OUTAGE_REFUSE)
         return false;
     front->is_refreshing = true;
     request_stop_waiting(request);

@@ -28,10 +28,8 @@ static void on_answer(void *context, enum bus_end end, uint16_t type, struct wir
     if (pulse->is_lost && !was_lost)
         logger_warning("raftd_not_responding",
                        "reason=\"raftd does not answer; its disk may be hanging\"");
-    if (was_lost && !pulse->is_lost) {
+    if (was_lost && !pulse->is_lost)
         logger_info("raftd_responding", "%s", "");
-        pulse->on_return(front);
-    }
     if (pulse->is_lost || pulse->calls_in_flight)
         schedule(front);
 }

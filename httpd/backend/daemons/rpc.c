@@ -2,6 +2,7 @@
 
 #include "common/bus/bus.h"
 #include "common/logger.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/pulse.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/http/connection.h"
@@ -194,10 +195,11 @@ static bool is_up(const struct front *front, const struct rpc_row *row)
                             : upstream_is_connected(front, row->peer);
 }
 
-/* Whether the calls of the row wait for a planned restart. */
 static bool is_held(const struct front *front, const struct rpc_row *row)
 {
-    return row->peer == UPSTREAM_RAFTD && !row->is_status && upstreams_hold_calls(front);
+    return row->peer == UPSTREAM_RAFTD && !row->is_status &&
+           outage_action(front, row->call == PROTO_RENEW ? OUTAGE_RENEWAL : OUTAGE_WRITE) ==
+               OUTAGE_WAIT;
 }
 
 /* The next AVAILABILITY lets a raftd that is stopping exit, so all other replies must have arrived. */
@@ -205,7 +207,7 @@ static bool delays_exit(const struct front *front, const struct rpc_row *row)
 {
     return row->call == PROTO_AVAILABILITY && front->pulse.calls_in_flight &&
            (front->availability.conditions & IS(raftd_stopped)) &&
-           upstream_is_restarting(front, UPSTREAM_RAFTD);
+           outage_state(front, UPSTREAM_RAFTD) == UPSTREAM_EXPECTED;
 }
 
 static void on_timer(void *context)

@@ -2,7 +2,6 @@
 
 #include "common/datadir.h"
 #include "common/logger.h"
-#include "common/process/inherit.h"
 #include "httpd/backend/auth/access.h"
 #include "proto/convert/convert.h"
 #include "proto/message.h"
@@ -12,13 +11,9 @@
 static const struct {
     const char *url;
     enum proto_role role;
-    enum inherit_restart mark;
-    enum clients gives_up; /* at this level of the diversion, no request waits for it */
 } peers[UPSTREAMS_COUNT] = {
-    [UPSTREAM_RAFTD] = {DATADIR_RAFTD_URL, PROTO_ROLE_RAFTD, INHERIT_RESTART_RAFTD,
-                        CLIENTS_DRAINED},
-    [UPSTREAM_STORAGED] = {DATADIR_STORAGED_URL, PROTO_ROLE_STORAGED, INHERIT_RESTART_STORAGED,
-                           CLIENTS_READS_DRAINED},
+    [UPSTREAM_RAFTD] = {DATADIR_RAFTD_URL, PROTO_ROLE_RAFTD},
+    [UPSTREAM_STORAGED] = {DATADIR_STORAGED_URL, PROTO_ROLE_STORAGED},
 };
 
 const char *upstream_name(enum upstream_peer peer)
@@ -26,52 +21,9 @@ const char *upstream_name(enum upstream_peer peer)
     return proto_role_name(peers[peer].role);
 }
 
-bool upstream_is_connected(const struct front *front, enum upstream_peer peer)
-{
-    const struct bus_client *client = front->upstreams[peer].client;
-    return client && bus_client_is_up(client);
-}
-
 bool upstream_is_up(const struct front *front, enum upstream_peer peer)
 {
     return upstream_is_connected(front, peer) && (peer != UPSTREAM_RAFTD || !front->pulse.is_lost);
-}
-
-/* raftd may connect to storaged later than this process does. */
-static bool is_away(const struct front *front, enum upstream_peer peer)
-{
-    const struct availability_reply *known = &front->availability;
-    if (!upstream_is_connected(front, peer))
-        return true;
-    if (peer == UPSTREAM_STORAGED)
-        return known->conditions & IS(storaged_down);
-    return !known->version || (known->conditions & IS(raftd_stopped)) ||
-           (known->state.kind == AVAILABILITY_MEMBER && known->state.reason.code[0]);
-}
-
-bool upstream_is_restarting(const struct front *front, enum upstream_peer peer)
-{
-    return is_away(front, peer) && !front->pulse.is_lost &&
-           front->diversion.level < peers[peer].gives_up && inherit_is_restarting(peers[peer].mark);
-}
-
-bool upstreams_are_restarting(const struct front *front)
-{
-    return upstream_is_restarting(front, UPSTREAM_RAFTD) ||
-           upstream_is_restarting(front, UPSTREAM_STORAGED);
-}
-
-bool upstream_is_expected(const struct front *front, enum upstream_peer peer)
-{
-    return upstream_is_up(front, peer) || upstream_is_restarting(front, peer);
-}
-
-bool upstreams_hold_calls(const struct front *front)
-{
-    const struct availability_reply *known = &front->availability;
-    bool needs_storaged = known->others == OTHERS_NONE || known->state.reason.code[0];
-    return upstream_is_restarting(front, UPSTREAM_RAFTD) ||
-           (needs_storaged && upstream_is_restarting(front, UPSTREAM_STORAGED));
 }
 
 uint64_t upstream_connections(const struct front *front, enum upstream_peer peer)
@@ -164,11 +116,6 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
                           PROTO_RESULT, &result);
 }
 
-bool upstreams_are_up(const struct front *front)
-{
-    return upstream_is_up(front, UPSTREAM_RAFTD) && upstream_is_up(front, UPSTREAM_STORAGED);
-}
-
 int upstreams_open(struct front *front, struct error *error)
 {
     struct buffer hello = {0};
@@ -200,6 +147,6 @@ void upstreams_close(struct front *front)
     for (unsigned peer = 0; peer < UPSTREAMS_COUNT; peer++) {
         bus_client_retire(front->upstreams[peer].client);
         front->upstreams[peer].client = NULL;
-        loop_timer_cancel(front->loop, &front->upstreams[peer].restart_timer);
+        loop_timer_cancel(front->loop, &front->upstreams[peer].timer);
     }
 }

@@ -1,4 +1,5 @@
-/* The connections to raftd and storaged. rpc.h sends messages over them. */
+/* The connections to raftd and storaged. rpc.h sends messages over them, and outage.h decides whether a
+ * request waits for one. */
 #pragma once
 
 #include "common/bus/bus.h"
@@ -11,19 +12,6 @@ void upstreams_close(struct front *front);
 
 /* The connection exists, and the process answers. */
 bool upstream_is_up(const struct front *front, enum upstream_peer peer);
-bool upstreams_are_up(const struct front *front);
-/* The process cannot serve, because the launcher restarts it on purpose, so requests wait for it. This
- * includes the end of the old raftd, and the election after the start of the new one. It is over when
- * clients are sent to other members (diversion.h). */
-bool upstream_is_restarting(const struct front *front, enum upstream_peer peer);
-bool upstreams_are_restarting(const struct front *front); /* at least one */
-/* It is up or restarting. */
-bool upstream_is_expected(const struct front *front, enum upstream_peer peer);
-/* Whether calls for the leader wait for a restart. They wait for storaged only on a single node,
- * or if raftd would refuse them. */
-bool upstreams_hold_calls(const struct front *front);
-/* The connection exists. */
-bool upstream_is_connected(const struct front *front, enum upstream_peer peer);
 /* How often the process was connected. What it has said about views and indexes is valid only for one
  * connection, because another process may answer on the next one. */
 uint64_t upstream_connections(const struct front *front, enum upstream_peer peer);

@@ -13,6 +13,7 @@
 
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
@@ -355,7 +356,7 @@ static void reads_send_queue(struct reads *reads, struct read_queue *queue)
             break;
 }
 
-/* Without storaged, reads wait until it is connected again; without raftd, they fail, unless it is restarting. */
+/* Reads wait for raftd in their list, but begin again with another storaged. */
 static void leave_lost_upstreams(struct reads *reads)
 {
     struct request_list *const lists[] = {&reads->new, &reads->confirmed.requests,
@@ -364,8 +365,7 @@ static void leave_lost_upstreams(struct reads *reads)
         for (unsigned i = 0; i < sizeof(lists) / sizeof(*lists); i++)
             while (!TAILQ_EMPTY(lists[i]))
                 reconnect_await(TAILQ_FIRST(lists[i]));
-    else if (!upstream_is_connected(reads->front, UPSTREAM_RAFTD) &&
-             !upstreams_hold_calls(reads->front))
+    else if (!TAILQ_EMPTY(&reads->new) && outage_action(reads->front, OUTAGE_READ) == OUTAGE_REFUSE)
         answer_all(&reads->new, PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
@@ -389,8 +389,10 @@ void reads_add(struct reads *reads, struct request *request)
 {
     const struct front *front = reads->front;
     const struct read *read = request->read;
-    bool may_ask = read->is_local ? availability_allows_local_reads(front)
-                                  : upstream_is_expected(front, UPSTREAM_RAFTD);
+    enum outage_action action =
+        outage_action(front, read->is_local ? OUTAGE_LOCAL_READ : OUTAGE_READ);
+    bool may_ask =
+        read->is_local ? availability_allows_local_reads(front) : action != OUTAGE_REFUSE;
     bool has_storaged = upstream_is_up(front, UPSTREAM_STORAGED);
     request_trace(request, read->is_local || !has_storaged ? TRACE_READ : TRACE_QUORUM);
     if (!has_storaged) {
@@ -411,7 +413,7 @@ void reads_add(struct reads *reads, struct request *request)
         gather_on_arrival(front->gather, request);
     request_move(request, read->is_local ? &reads->local.requests : &reads->new);
     uint64_t wait_ms = read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms;
-    if (!read->is_local && !upstreams_are_restarting(front)) /* other members may restart, too */
+    if (!read->is_local && action != OUTAGE_WAIT) /* other members may restart, too */
         wait_ms = diversion_wait_ms(front, wait_ms);
     if (read->on_failure && wait_ms > HTTPD_OPTIONAL_QUORUM_MS_MAX)
         wait_ms = HTTPD_OPTIONAL_QUORUM_MS_MAX;

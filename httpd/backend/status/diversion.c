@@ -6,10 +6,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-/* Requests wait for a daemon as long as HTTPD_RECONNECT_MS_MAX, and then begin to fail. */
 static uint64_t patience_ms(const struct front *front)
 {
-    return HTTPD_RECONNECT_MS_MAX + front->config->election_timeout_ms / 2;
+    return TIMEOUTS_DAEMON_MS + front->config->election_timeout_ms / 2;
 }
 
 static bool is_outside(const struct front *front)
@@ -36,13 +35,12 @@ static void wake_at(struct front *front, uint64_t at_ms)
         loop_again_at(front->loop, timer, at_ms);
 }
 
-/* Returns whether the troubles of this level have lasted. */
-static bool add_up(struct front *front, struct diversion_sum *sum, uint32_t troubles)
+bool diversion_has_lasted(struct front *front, struct diversion_sum *sum, uint32_t troubles)
 {
     uint64_t now_ms = loop_now_ms(front->loop), patience = patience_ms(front);
     if (sum->is_growing)
         sum->ms += now_ms - sum->seen_ms;
-    else if (now_ms >= sum->seen_ms + DIVERSION_HEAL_MS)
+    else if (now_ms >= sum->seen_ms + TIMEOUTS_STABLE_MS)
         *sum = (struct diversion_sum){0};
     if (sum->is_growing || troubles)
         sum->seen_ms = now_ms;
@@ -54,7 +52,7 @@ static bool add_up(struct front *front, struct diversion_sum *sum, uint32_t trou
     if (troubles && !has_lasted)
         wake_at(front, now_ms + patience - sum->ms);
     else if (!troubles && has_lasted)
-        wake_at(front, sum->seen_ms + DIVERSION_HEAL_MS);
+        wake_at(front, sum->seen_ms + TIMEOUTS_STABLE_MS);
     return has_lasted;
 }
 
@@ -98,26 +96,25 @@ static void set_level(struct front *front, enum clients level, uint32_t troubles
                          level == CLIENTS_SHUT_OUT);
 }
 
-bool diversion_at_turn_end(struct front *front, uint32_t conditions)
+void diversion_at_turn_end(struct front *front, uint32_t conditions)
 {
     struct diversion *diversion = &front->diversion;
     uint8_t kind = front->availability.state.kind;
     uint32_t troubles = find_troubles(front, conditions);
-    enum clients before = diversion->level, level = CLIENTS_STAY;
-    if (!troubles && before == CLIENTS_STAY && kind == diversion->kind &&
+    enum clients level = CLIENTS_STAY;
+    if (!troubles && diversion->level == CLIENTS_STAY && kind == diversion->kind &&
         !diversion->sums[CLIENTS_STEERED].is_growing)
-        return false; /* as in nearly every turn */
+        return; /* as in nearly every turn */
     if (kind != diversion->kind)
         memset(diversion->sums, 0, sizeof(diversion->sums));
     if (kind == AVAILABILITY_MEMBER && diversion->kind == AVAILABILITY_UNKNOWN)
         inherit_crash_loop(front);
     diversion->kind = kind;
     for (unsigned each = CLIENTS_STEERED; each < CLIENTS_LEVELS; each++)
-        if (add_up(front, &diversion->sums[each], conditions_at(troubles, each)) &&
+        if (diversion_has_lasted(front, &diversion->sums[each], conditions_at(troubles, each)) &&
             !is_outside(front))
             level = each;
     set_level(front, level, troubles);
-    return level >= CLIENTS_DRAINED && before < CLIENTS_DRAINED;
 }
 
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)

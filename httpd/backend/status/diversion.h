@@ -7,16 +7,16 @@
  *   OFF --its conditions add up to the patience--> ON --it has healed--> OFF
  *
  * The patience outlasts an election and the restart of a daemon. A node has healed when the conditions end,
- * or DIVERSION_HEAL_MS later if they may recur. So a daemon that crashes in a loop is noticed, and clients do
+ * or TIMEOUTS_STABLE_MS later if they may recur. So a daemon that crashes in a loop is noticed, and clients do
  * not return between two crashes. */
 #pragma once
 
 #include "httpd/backend/front_state.h"
 
-#define DIVERSION_HEAL_MS 3000u
-
-/* Call before liveness_at_turn_end. Returns whether a member has just become drained. */
-bool diversion_at_turn_end(struct front *front, uint32_t conditions);
+/* Call before liveness_at_turn_end. */
+void diversion_at_turn_end(struct front *front, uint32_t conditions);
+/* Runs this cycle for the conditions that the node has now, and returns whether it is ON. */
+bool diversion_has_lasted(struct front *front, struct diversion_sum *sum, uint32_t troubles);
 /* For how long a read may wait, instead of `ms`. If reads are going to be drained, that is for the rest of
  * the patience, and from then on just long enough for a node that can still serve them. */
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms);

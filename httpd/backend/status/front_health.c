@@ -1,7 +1,6 @@
 #include "httpd/backend/status/front_health.h"
 
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/upstreams.h"
 #include "proto/message.h"
 
 #include <string.h>

@@ -80,7 +80,7 @@ static void probe(void *context)
 static uint64_t grace_ms(const struct front *front, unsigned fault)
 {
     bool restarts = fault == LIVENESS_NO_LEADER && !upstream_is_up(front, UPSTREAM_RAFTD);
-    return (restarts ? HTTPD_RECONNECT_MS_MAX : rows[fault].ms) +
+    return (restarts ? TIMEOUTS_DAEMON_MS : rows[fault].ms) +
            rows[fault].elections * (uint64_t)front->config->election_timeout_ms;
 }
 

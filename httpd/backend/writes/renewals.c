@@ -1,7 +1,7 @@
 #include "httpd/backend/writes/renewals.h"
 
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
-#include "httpd/backend/daemons/upstreams.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -16,6 +16,8 @@ struct renewal {
     struct renewal_options options;
     uint64_t number, arrived_ms;
     bool is_sent, has_ended;
+    bool
+        is_in_doubt; /* an attempt had no result, so a refusal must not say that nothing was done */
     TAILQ_ENTRY(renewal) place, by_age;
 };
 
@@ -70,14 +72,17 @@ static void end(struct renewal *renewal, const struct renewed_record *result)
     TAILQ_REMOVE(&renewal->renewals->open, renewal, by_age);
     renewal->renewals->open_count--;
     renewal_leave(renewal);
+    bool is_unknown = renewal->is_in_doubt && (result->status == PROTO_STATUS_UNAVAILABLE ||
+                                               result->status == PROTO_STATUS_BUSY);
     if (options.on_end)
-        options.on_end(options.context, result);
+        options.on_end(options.context,
+                       is_unknown ? &(struct renewed_record){PROTO_STATUS_UNKNOWN} : result);
 }
 
 void renewal_expire(struct renewal *renewal)
 {
-    uint16_t unsent = upstreams_hold_calls(renewal->renewals->front) ? PROTO_STATUS_UNAVAILABLE
-                                                                     : PROTO_STATUS_BUSY;
+    bool is_held = outage_action(renewal->renewals->front, OUTAGE_RENEWAL) == OUTAGE_WAIT;
+    uint16_t unsent = is_held ? PROTO_STATUS_UNAVAILABLE : PROTO_STATUS_BUSY;
     end(renewal,
         &(struct renewed_record){.status = renewal->is_sent ? PROTO_STATUS_UNKNOWN : unsent});
 }
@@ -110,9 +115,10 @@ static bool is_repeated(const struct renewal *renewal, unsigned status)
     const struct front *front = renewal->renewals->front;
     if (status != PROTO_STATUS_UNAVAILABLE && status != PROTO_STATUS_UNKNOWN)
         return false;
-    return upstreams_hold_calls(front) ||
-           (renewal->options.is_repeated && !front->pulse.is_lost &&
-            loop_now_ms(front->loop) < renewal->arrived_ms + HTTPD_RECONNECT_MS_MAX);
+    enum outage_action action = outage_action(front, OUTAGE_RENEWAL);
+    return action == OUTAGE_WAIT ||
+           (renewal->options.is_repeated && action == OUTAGE_PROCEED &&
+            loop_now_ms(front->loop) < renewal->arrived_ms + TIMEOUTS_DAEMON_MS);
 }
 
 /* The renewal is in no list. */
@@ -128,6 +134,8 @@ static void take_result(const struct batch *batch, struct renewal *renewal,
     } else if (result->status == PROTO_STATUS_BUSY) {
         enqueue(queue, renewal, HTTPD_LEASE_PAUSE_MS);
     } else if (is_repeated(renewal, result->status)) {
+        renewal->is_in_doubt |=
+            result->status == PROTO_STATUS_UNKNOWN && !renewal->options.is_repeated;
         enqueue(queue, renewal, REPEAT_MS);
     } else {
         end(renewal, result);
@@ -196,7 +204,8 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
 static bool may_send(const struct front *front, const struct queue *queue)
 {
     return queue->calls < queue->calls_max &&
-           (rpc_is_possible(front, PROTO_RENEW) || !upstream_is_expected(front, UPSTREAM_RAFTD));
+           (rpc_is_possible(front, PROTO_RENEW) ||
+            outage_action(front, OUTAGE_RENEWAL) == OUTAGE_REFUSE);
 }
 
 static void send_waiting(struct renewals *renewals, struct queue *queue)

@@ -22,7 +22,7 @@ struct renewal_options {
     renewal_fn *on_end; /* called within LIMIT_WRITE_MS_MAX */
     void *context;
     struct renewal **slot; /* points to the renewal until it ends */
-    bool is_repeated;      /* for HTTPD_RECONNECT_MS_MAX, because a daemon may be restarting */
+    bool is_repeated;      /* for TIMEOUTS_DAEMON_MS, because the leader may be restarting */
 };
 
 void renewals_add(struct front *front, const struct renewal_options *options);

@@ -6,6 +6,7 @@
 #include "common/log_queue.h"
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/gather.h"
@@ -173,8 +174,8 @@ static void write_answer(struct request *request, const struct result_record *re
 
 static void on_timeout(struct request *request)
 {
-    bool is_held =
-        request->list == &request->front->writes->held || upstreams_hold_calls(request->front);
+    bool is_held = request->list == &request->front->writes->held ||
+                   outage_action(request->front, OUTAGE_WRITE) == OUTAGE_WAIT;
     if (request->slot && request->connection && !request->server->is_draining)
         request_overrun(request, OVERRUN_WRITE_TIME);
     fail(request,
@@ -514,7 +515,7 @@ void writes_add(struct writes *writes, struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    if (!upstream_is_expected(writes->front, UPSTREAM_RAFTD)) {
+    if (outage_action(writes->front, OUTAGE_WRITE) == OUTAGE_REFUSE) {
         fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
@@ -537,8 +538,7 @@ void writes_at_turn_end(struct writes *writes)
         release(writes, TAILQ_FIRST(&writes->held));
     if (!writes_are_pending(writes))
         return;
-    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD) &&
-        !upstreams_hold_calls(writes->front))
+    if (outage_action(writes->front, OUTAGE_WRITE) == OUTAGE_REFUSE)
         writes_refuse_unsent(writes);
     for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
         if (can_send(writes, kind))

@@ -107,11 +107,8 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
     }
     if (status == PROTO_STATUS_NO_SPACE)
         share_own()->figures.full_refusals++;
-    if (status == PROTO_STATUS_UNAVAILABLE && !request->server->is_draining &&
-        reconnect_is_possible(request)) {
-        reconnect_await(request);
+    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_try_await(request))
         return;
-    }
     if (error->code == ETCD_UNAVAILABLE && send_away_if_failed(request->data))
         request->is_sent_away = true;
     request_overrun(request, error->limit);

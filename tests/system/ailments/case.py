@@ -79,6 +79,8 @@ def treat(scene, clients, row, result):
     next(ailment)
     in_background(collect_codes, node, codes)
     result["seconds"], result["codes"] = observe(scene, clients), sorted(codes)
+    result["failed"] = {client.name: sum(end >= scene.begun and not text.startswith("ok ")
+                                         for end, _, text in client.disturbances) for client in clients}
     if not scene.is_etcd:
         next(ailment, None)
         wait_until_cured(scene)

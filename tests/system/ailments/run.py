@@ -73,7 +73,8 @@ def run_isolated(script, build, folder, *arguments):
 def run_case(build, parent, case):
     folder = parent / ".".join(case)
     result = run_isolated("case.py", build, folder)
-    words = [f"{client} {cell(result, client)}" for client in result.get("seconds", {})]
+    words = [f"{client} {cell(result, client)} ({result['failed'][client]} failed)"
+             for client in result.get("seconds", {})]
     words += [f"shows {' '.join(result['codes'])}"] if result.get("codes") else []
     words += [f"FAILED {result.get('error', '')} (see {folder})"] * has_failed(case[0], case[2], result)
     print(f"{folder.name}: {'; '.join(words)}", flush=True)

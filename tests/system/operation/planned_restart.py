@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Requests wait while the launcher restarts a daemon on purpose, and only then.
+"""Requests wait while the launcher restarts a daemon on purpose. daemon_outages.py has the other causes.
 
 usage: planned_restart.py BUILD [unittest arguments]
 The class Previous needs the programs of the previous release in $CONURE_PREVIOUS.
@@ -286,11 +286,12 @@ class Gate(Case):
     """A script takes the place of raftd and storaged. It waits while the file `closed` exists, and fails while
     `broken` does."""
     environment = {}
+    gated = "storaged", "raftd"
 
     def setUp(self):
         folder = self.programs({})
         self.closed, self.broken, self.waiting = folder / "closed", folder / "broken", folder / "waiting"
-        for daemon in "storaged", "raftd":
+        for daemon in self.gated:
             script = folder / f"conure-{daemon}"
             script.unlink()
             script.write_text(f"#!/bin/sh\nwhile [ -e {self.closed} ]; do : > {self.waiting}; sleep 0.02; done\n"

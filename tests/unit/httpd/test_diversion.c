@@ -89,7 +89,7 @@ START_TEST(test_each_condition_has_its_level_if_it_lasts_and_others_may_serve)
         ck_assert_str_eq(front.diversion.reason.code, each->clients ? each->code : "");
         conditions = 0;
         if (each->effects & MAY_RECUR)
-            ck_assert_uint_eq(level_after(DIVERSION_HEAL_MS - 1), each->clients);
+            ck_assert_uint_eq(level_after(TIMEOUTS_STABLE_MS - 1), each->clients);
         ck_assert_uint_eq(level_after(1), CLIENTS_STAY);
     }
 }
@@ -143,13 +143,13 @@ START_TEST(test_restarts_do_not_divert_but_a_crash_loop_does)
             conditions = peer == UPSTREAM_RAFTD ? IS(raftd_down) : IS(storaged_down);
             ck_assert(!diverts_after(PATIENCE_MS - 1));
             conditions = 0;
-            ck_assert(!diverts_after(DIVERSION_HEAL_MS));
+            ck_assert(!diverts_after(TIMEOUTS_STABLE_MS));
         }
         for (unsigned crash = 1; crash <= 20; crash++) {
             conditions = peer == UPSTREAM_RAFTD ? IS(raftd_down) : IS(storaged_down);
             ck_assert(diverts_after(PATIENCE_MS / 5) == (crash >= 5));
             conditions = 0;
-            ck_assert(diverts_after(DIVERSION_HEAL_MS - 1) == (crash >= 5));
+            ck_assert(diverts_after(TIMEOUTS_STABLE_MS - 1) == (crash >= 5));
         }
         ck_assert(!diverts_after(1));
     }
@@ -183,7 +183,7 @@ START_TEST(test_sick_node_diverts_during_an_election_but_not_if_all_are_sick)
     ck_assert(diverts_after(PATIENCE_MS));
     conditions |= IS(no_leader);
     front.availability.others = OTHERS_UNABLE;
-    ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
+    ck_assert(diverts_after(TIMEOUTS_STABLE_MS - 1));
     ck_assert(!diverts_after(1));
 }
 END_TEST
@@ -213,7 +213,7 @@ START_TEST(test_diversion_of_a_front_end_that_crashes_in_a_loop)
     begin(OTHERS_MAY_SERVE);
     ck_assert(diverts_after(0));
     ck_assert_str_eq(diversion_reason(&front)->code, reason_front_end_fails);
-    ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
+    ck_assert(diverts_after(TIMEOUTS_STABLE_MS - 1));
     ck_assert_uint_lt(diversion_wait_ms(&front, 3000), 1000);
     ck_assert(!diverts_after(1));
     begin(OTHERS_NONE);
