@@ -70,6 +70,9 @@ struct bus_client_options {
     /* The server's URL. All addresses of a host name are tried in turn. The name is looked up again
      * while the server cannot be reached, in a thread of its own. */
     const char *url;
+    /* A client with the same URL, or NULL. The new one begins with its addresses, so it needs no name
+     * server. */
+    const struct bus_client *predecessor;
     /* Over TCP, connecting and greeting may each take so long at first, but at least
      * LIMIT_DIAL_TCP_MS_MAX. They get more time after a timeout. */
     uint64_t attempt_ms;

@@ -350,12 +350,12 @@ static void client_on_frame(void *context, const struct frame *frame)
 static void client_dial_at(struct bus_client *client, uint64_t pause_ms);
 
 /* Begins with the first address again. Returns -EINPROGRESS if the client has to wait for the lookup. If
- * the name server does not answer in time, the old addresses are used once more, also those that
+ * the name server fails or is late, the old addresses are used once more, also those that
  * another client has found. */
 static int client_begin_round(struct bus_client *client)
 {
     struct bus_addresses *addresses = &client->addresses;
-    if (client->lookup && !addresses->count && !bus_lookup_has_ended(client->lookup))
+    if (client->lookup && !addresses->count)
         bus_addresses_recall(client->url, addresses);
     bool may_wait = !client->lookup || !addresses->count;
     int code = 0;
@@ -588,6 +588,12 @@ int bus_client_new(struct bus_client **ret_client, const struct bus_client_optio
     buffer_append(&client->hello, options->hello, options->hello_bytes);
     client->options.hello = NULL;
     client->options.url = NULL;
+    client->options.predecessor = NULL;
+    if (options->predecessor) {
+        client->addresses = options->predecessor->addresses;
+        client->address = options->predecessor->address;
+        client->proven = options->predecessor->proven;
+    }
     for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)
         client->calls[i].client = client;
     int code = loop_wakeup_init(&client->wakeup, options->loop, client_on_wakeup, client);

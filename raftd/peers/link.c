@@ -192,6 +192,7 @@ static void link_open(struct peer_link *link, struct peer *peer, int kind)
     struct bus_client_options options = {
         .loop = peers->options.loop,
         .url = url,
+        .predecessor = peer->links[kind]->client, /* of a spare */
         .attempt_ms = peers->options.silence_ms,
         .hello = hello.bytes,
         .hello_bytes = hello.length,

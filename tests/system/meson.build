@@ -263,7 +263,7 @@ slow_links = find_program('cluster/slow_links.py')
 test('slow_links', slow_links, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Distance', 'Stalls', 'Firewall', 'Invitation'])
 test('slow_links_default_timeouts', slow_links, suite: 'integration', timeout: 300, depends: binaries,
-  args: [meson.project_build_root(), 'DefaultTimeouts'])
+  args: [meson.project_build_root(), 'DefaultTimeouts', 'FailingNames'])
 test('forgotten_connections', find_program('cluster/forgotten_connections.py'), suite: ['nightly', 'faults'], timeout: 600,
   depends: binaries, args: meson.project_build_root())
 test('slow_links_nightly', slow_links, suite: ['nightly', 'faults'], timeout: 1800, depends: binaries,

@@ -26,6 +26,8 @@ from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 
 BUILD = sys.argv.pop(1)
+SERVFAIL, NXDOMAIN = 2, 3
+ZONE = {"address": HOST, "error": 0}  # for all names
 
 
 class Case(unittest.TestCase):
@@ -204,9 +206,9 @@ def answer_with_host(server: socket.socket) -> None:
     while True:
         query, sender = server.recvfrom(512)
         end = query.index(0, 12) + 5
-        is_ipv4 = query[end - 3] == 1
-        record = struct.pack(">3HIH", 0xc00c, 1, 1, 30, 4) + socket.inet_aton(HOST)
-        head = query[:2] + struct.pack(">5H", 0x8180, 1, is_ipv4, 0, 0)
+        is_ipv4 = query[end - 3] == 1 and not ZONE["error"]
+        record = struct.pack(">3HIH", 0xc00c, 1, 1, 30, 4) + socket.inet_aton(ZONE["address"])
+        head = query[:2] + struct.pack(">5H", 0x8180 | ZONE["error"], 1, is_ipv4, 0, 0)
         server.sendto(head + query[12:end] + record * is_ipv4, sender)
 
 
@@ -240,6 +242,26 @@ class Invitation(Names):
         self.set_servers_down(1)
         node = self.cluster(1, http_hosts="node.test").nodes[0].start()
         subprocess.run([f"{node.build}/conure-launch", "ready", f"http://node.test:{port_of(node.http)}"], check=True)
+
+
+class FailingNames(Names):
+    def test_members_meet_again_after_an_outage(self) -> None:
+        self.set_servers_down(0)
+        self.addCleanup(ZONE.update, ZONE.copy())
+        cluster = self.cluster(2)
+        first, named = cluster.nodes
+        link = Link(named)
+        ZONE["address"] = named.settings["raft_advertise_addr"].partition(":")[0]
+        named.settings["raft_advertise_addr"] = f"named.test:{port_of(named.raft)}"
+        cluster.start()
+        for ZONE["error"] in SERVFAIL, NXDOMAIN:
+            silences = first.output().count("event=member_silent")
+            link.set_round_trip(-1)
+            self.expect_log(first, "event=member_silent", silences + 1)
+            named.kill()  # so the silent connections cannot recover
+            link.set_round_trip(0)
+            named.start()
+            wait_for("a write", lambda: first.put("k", "v"))
 
 
 class Replacement(Names):
