@@ -5,6 +5,9 @@
  * the measured speed whenever `control` is delayed, and speeds up in between. This ends when
  * nothing waits any more.
  *
+ * A delay is what exceeds the member's distance, which is its shortest round trip. That estimate rises
+ * slowly, so a delay that pacing does not remove counts as distance in the end.
+ *
  * If all members are late, the cause is probably another one, and pacing would delay commits. */
 #include "raftd/peers/private.h"
 
@@ -13,11 +16,19 @@
 #define BYTES_PER_S_MIN (32u << 10) /* twice what counts as arriving */
 #define GROWTH_DIVISOR 16u          /* in each tick */
 #define GROWTH_MAX 4u               /* then the link has become faster, and pacing ends */
-#define DELAY_DIVISOR 4u /* a longer round trip than this part of silence_ms is a delay */
+#define DELAY_DIVISOR 4u            /* a delay begins at this part of silence_ms */
+#define DISTANCE_RISE_DIVISOR 200u  /* the same for the rise of the distance with each PING */
+
+void peer_note_distance(struct peer *peer, uint64_t round_trip_us)
+{
+    uint64_t rise_us = peer->peers->options.silence_ms * 1000 / DISTANCE_RISE_DIVISOR;
+    peer->distance_us = MIN(round_trip_us, peer->distance_us + rise_us);
+}
 
 static bool is_delayed(const struct peer *peer)
 {
-    return peer->counters.round_trip_us / 1000 > peer->peers->options.silence_ms / DELAY_DIVISOR;
+    return peer->counters.round_trip_us >
+           peer->distance_us + peer->peers->options.silence_ms * 1000 / DELAY_DIVISOR;
 }
 
 static bool has_punctual_member(const struct peers *peers)
@@ -33,7 +44,8 @@ static bool has_punctual_member(const struct peers *peers)
 static bool fills_queue(const struct peer *peer)
 {
     return peer->counters.round_trip_us / 1000 > peer->peers->options.silence_ms &&
-           bus_client_is_blocked(peer->links[BULK]->client) && has_punctual_member(peer->peers);
+           is_delayed(peer) && bus_client_is_blocked(peer->links[BULK]->client) &&
+           has_punctual_member(peer->peers);
 }
 
 void peer_pace(struct peer *peer, uint64_t arrived_bytes)

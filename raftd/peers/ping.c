@@ -30,6 +30,7 @@ static void end_quiet(struct peer_link *link)
 static void note_round_trip(struct peer *peer, uint64_t us)
 {
     peer->counters.round_trip_us = us;
+    peer_note_distance(peer, us);
     histogram_add(&peer->round_trips, us);
     peer->slow_pings = us > PEERS_NEAR_US_MAX ? MIN(peer->slow_pings + 1, PEERS_FAR_PINGS) : 0;
 }

@@ -59,8 +59,9 @@ struct peer {
     int absence_code; /* the dial code that was last logged */
     uint64_t
         broken_ms; /* when `control` was lost or fell silent; 0: it is connected, or the process has ended */
-    unsigned slow_pings; /* in a row, up to PEERS_FAR_PINGS */
-    uint64_t called_ms;  /* when it was last connected to this node */
+    uint64_t distance_us; /* its round trip without queues (pace.c) */
+    unsigned slow_pings;  /* in a row, up to PEERS_FAR_PINGS */
+    uint64_t called_ms;   /* when it was last connected to this node */
     /* A second process with this number, and when it first greeted while the member was connected. */
     uint64_t suspect_epoch, suspect_ms;
     uint64_t copy_epoch;             /* of the last process that was proved to be a copy */
@@ -99,6 +100,7 @@ void peer_link_on_alive(struct peer_link *link);
 /* Call every PEERS_PING_MS, after peer_watch_silence. */
 void peer_ping(struct peer *peer);
 void peer_watch_silence(struct peer *peer);
+void peer_note_distance(struct peer *peer, uint64_t round_trip_us);
 /* So many bytes of `bulk` have arrived in the last PEERS_PING_MS. */
 void peer_pace(struct peer *peer, uint64_t arrived_bytes);
 /* Tells this member which others have moved, and the others whether this one has. */

@@ -29,6 +29,7 @@ static struct {
     {"the end of an excuse"},
     {"short disturbances"},
     /* Parts of the daemons: */
+    {"pacing"},
     {"a checkpoint with a memtable"},
     {"a start with a memtable"},
     {"a compaction that moves pages"},

@@ -11,13 +11,18 @@ replaced = [
   # descriptors.c
   'close', 'fcntl64', 'epoll_create1', 'epoll_ctl', 'epoll_wait', 'epoll_pwait2', 'poll', 'eventfd', 'signalfd', 'read',
   'write', 'inherit_listen_fd', 'listener_open_local', 'accept4', 'getsockopt', 'recv', 'sendmsg', 'shutdown',
-  'listen_at', 'socket', 'connect',
+  'listen_at', 'socket', 'connect', 'setsockopt',
   # disk.c
   'statvfs64',
 ]
-# Those that witness.c sees in storaged:
-witnessed = ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk', 'quota_update',
-  'storaged_on_install_ended']
+# Those that the witness in each daemon sees:
+witnessed = {
+  'storaged': ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk', 'quota_update',
+    'storaged_on_install_ended'],
+  'raftd': ['raftd_flush'],
+  'httpd': ['outage_at_turn_end'],
+  'etcdd': ['outage_at_turn_end'],
+}
 
 simulated = {'implicit_include_directories': false}
 # A shared library, because libgcc.a has a __wrap_pthread_create that would otherwise be linked.
@@ -33,9 +38,10 @@ foreach name, more : {
   'storaged': ['storaged/history/recent.c', 'storaged/serve/scan/walk.c', 'storaged/serve/snapshots.c',
     'storaged/store/checkpoint.c', 'storaged/tree/compact.c', 'storaged/tree/pager_commit.c', 'tests/search/cluster/witness.c'],
   'raftd': ['raftd/consensus/log.c', 'raftd/disk/log_files.c', 'raftd/disk/log_load.c', 'raftd/disk/log_truncate.c',
-    'raftd/disk/log_write.c', 'raftd/disk/writer.c', 'raftd/replication/feed.c', 'raftd/replication/replicate.c'],
-  'httpd': ['httpd/backend/reads/changes.c'],
-  'etcdd': ['httpd/backend/reads/changes.c'],
+    'raftd/disk/log_write.c', 'raftd/disk/writer.c', 'raftd/replication/feed.c', 'raftd/replication/replicate.c',
+    'tests/search/cluster/witness_raftd.c'],
+  'httpd': ['httpd/backend/reads/changes.c', 'tests/search/cluster/witness_front.c'],
+  'etcdd': ['httpd/backend/reads/changes.c', 'tests/search/cluster/witness_front.c'],
 }
   main = {'etcdd': 'httpd/etcd/main.c'}.get(name, name / 'main.c')
   sources = []
@@ -45,10 +51,10 @@ foreach name, more : {
   modules += shared_module(name, sources, name_prefix: '', link_with: machine_lib,
     dependencies: {'storaged': storaged_dep, 'raftd': raftd_dep, 'httpd': httpd_dep, 'etcdd': etcd_dep}[name],
     c_args: ['-DSMALL_' + name.to_upper(), '-include', meson.current_source_dir() / 'small_limits.h'],
-    link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced + (name == 'storaged' ? witnessed : [])), kwargs: simulated)
+    link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced + witnessed[name]), kwargs: simulated)
 endforeach
 
-sim_cluster = executable('conure-sim-cluster', 'damage.c', 'disk_drills.c', 'disturbances.c', 'drills.c', 'excuses.c',
+sim_cluster = executable('conure-sim-cluster', 'damage.c', 'degraded.c', 'disk_drills.c', 'disturbances.c', 'drills.c', 'excuses.c',
   'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c', 'verification.c',
   'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [proto_dep, cjson],

@@ -1,4 +1,4 @@
-"""Fixes of releases 0.5 to 0.8, reverted in today's code.
+"""Fixes of releases 0.5 to 0.9, reverted in today's code.
 
 A text is matched regardless of white space, and occurs exactly once in its file. The results may cause warnings.
 """

@@ -1,6 +1,7 @@
 #include "tests/search/cluster/story.h"
 
 #include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/degraded.h"
 #include "tests/search/cluster/faults.h"
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/operator.h"
@@ -98,6 +99,7 @@ static void *tell_story(void *context)
     verification_run(now_us + RECOVERY_US); /* the last leases still exist */
     operator_check_final_state(now_us + RECOVERY_US);
     verification_run(now_us + RECOVERY_US);
+    degraded_require_end();
     if (plan.needs_all_seeds && one_in(2))
         end_in_disaster();
     else

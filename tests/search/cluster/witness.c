@@ -1,5 +1,6 @@
 /* Is linked into storaged, and shows the ledger each change that it applies. It also notes the goals that no log shows,
  * and verifies the store. */
+#include "tests/search/cluster/witness.h"
 #include "storaged/history/recent.h"
 #include "storaged/parts.h"
 #include "storaged/serve/scan/scan.h"
@@ -10,11 +11,6 @@
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/verification.h"
-
-#define WRAP(type, name, ...)                                                                      \
-    type __real_##name(__VA_ARGS__);                                                               \
-    type __wrap_##name(__VA_ARGS__);                                                               \
-    type __wrap_##name(__VA_ARGS__)
 
 WRAP(void, history_add, struct history *history, const struct change *change, struct bytes value)
 {

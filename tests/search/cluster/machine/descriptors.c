@@ -324,6 +324,14 @@ REPLACE(int, getsockopt, int fd, int level, int name, void *ret_value)
     return 0;
 }
 
+REPLACE(int, setsockopt, int fd, int level, int name, const uint32_t *value)
+{
+    if (level != SOL_SOCKET || name != SO_MAX_PACING_RATE)
+        return fail_with(ENOPROTOOPT);
+    descriptor_of(fd)->stream->pace_bytes_per_s = *value == UINT32_MAX ? 0 : *value;
+    return 0;
+}
+
 static ssize_t result_of(long count)
 {
     return count >= 0 ? count : fail_with(count == STREAM_WAITS ? EAGAIN : ECONNRESET);

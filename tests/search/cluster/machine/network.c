@@ -6,6 +6,7 @@
 
 #define WINDOW_BYTES (256u << 10)
 #define PACKET_BYTES_MAX (16u << 10)
+#define PACED_BYTES_MAX 4096u /* at a time */
 #define RETRY_US_MIN (200 * MS)
 #define RETRY_US_MAX (3200 * MS)
 
@@ -38,10 +39,11 @@ static struct link *link_of(const struct stream *stream)
 
 static void transmit(struct stream *stream, enum packet_kind kind, const void *bytes, size_t length)
 {
-    const struct link *link = link_of(stream);
+    struct link *link = link_of(stream);
+    uint64_t *busy_until_us = link->has_queue ? &link->busy_until_us : &stream->busy_until_us;
     struct packet *packet = memory_new(sizeof(*packet) + length);
-    stream->busy_until_us = MAX(stream->busy_until_us, now_us) + length * MS / link->bytes_per_ms;
-    uint64_t due_us = stream->busy_until_us + link->delay_us - random_below(link->delay_us / 2);
+    *busy_until_us = MAX(*busy_until_us, now_us) + length * MS / link->bytes_per_ms;
+    uint64_t due_us = *busy_until_us + link->delay_us - random_below(link->delay_us / 2);
     *packet = (struct packet){.kind = kind, .due_us = due_us, .length = length};
     memcpy(packet->bytes, bytes, length);
     if (STAILQ_EMPTY(&stream->sent))
@@ -106,6 +108,11 @@ static void drop_packets(struct stream *stream)
 
 /* ---- streams ---- */
 
+static void on_paced(void *context)
+{
+    tell(((struct stream *)context)->observer);
+}
+
 struct stream *stream_connect(struct machine *to, const char *address)
 {
     struct process *owner = running_process();
@@ -114,6 +121,7 @@ struct stream *stream_connect(struct machine *to, const char *address)
     ends[1] = (struct stream){to, NULL, &ends[0], .is_closed = true};
     for (unsigned i = 0; i < 2; i++) {
         ends[i].timer = (struct timer){.fn = deliver, .context = &ends[i]};
+        ends[i].pace_timer = (struct timer){.fn = on_paced, .context = &ends[i]};
         STAILQ_INIT(&ends[i].sent);
         snprintf(ends[i].address, sizeof(ends[i].address), "%s", address);
     }
@@ -124,7 +132,8 @@ struct stream *stream_connect(struct machine *to, const char *address)
 
 size_t stream_room(const struct stream *stream)
 {
-    return WINDOW_BYTES - stream->unread_bytes;
+    size_t room = now_us < stream->paced_until_us ? 0 : WINDOW_BYTES - stream->unread_bytes;
+    return stream->pace_bytes_per_s ? MIN(room, PACED_BYTES_MAX) : room;
 }
 
 long stream_write(struct stream *stream, const void *bytes, size_t length)
@@ -136,6 +145,10 @@ long stream_write(struct stream *stream, const void *bytes, size_t length)
         transmit(stream, PACKET_DATA, (const char *)bytes + done,
                  MIN(count - done, PACKET_BYTES_MAX));
     stream->unread_bytes += count;
+    if (count && stream->pace_bytes_per_s) {
+        stream->paced_until_us = now_us + count * SECOND / stream->pace_bytes_per_s;
+        timer_set(&stream->pace_timer, stream->paced_until_us);
+    }
     return count || !length ? (long)count : STREAM_WAITS;
 }
 

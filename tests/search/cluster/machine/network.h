@@ -13,6 +13,8 @@ struct link {
     uint64_t delay_us; /* from half of this to all of it */
     uint64_t bytes_per_ms;
     unsigned cuts;
+    bool has_queue; /* all streams share its speed, and wait behind each other */
+    uint64_t busy_until_us;
 };
 extern struct link links[NODES_MAX + 1][NODES_MAX + 1]; /* from, to */
 
@@ -33,6 +35,8 @@ struct stream {
     STAILQ_HEAD(, packet) sent;
     struct timer timer;
     uint64_t busy_until_us, retry_us;
+    uint64_t pace_bytes_per_s, paced_until_us; /* SO_MAX_PACING_RATE; 0: none */
+    struct timer pace_timer;
     size_t unread_bytes; /* of those that it has sent */
     struct buffer received;
     LIST_ENTRY(stream) link;

@@ -1,0 +1,9 @@
+/* Degraded modes must end with their cause, at any distance between the nodes. The witnesses in raftd and in
+ * the front ends report them. */
+#pragma once
+
+/* The running process is in this mode; NULL: in none. */
+void degraded_note(const char *mode);
+/* All faults must have ended. Moves a follower away, may congest its links for a while, and then
+ * requires that no process stays in any mode. */
+void degraded_require_end(void);
