@@ -83,4 +83,8 @@ REVERTED = [
         ("raftd/peers/ping.c", "pings->count == PEERS_PINGS_MAX ||", "pings->count ||"),
         ("raftd/peers/link.c", "if (!peer->spares[link->kind]->client) {", "if (true) {"),
     ]),
+    # ---- release 0.9 ----
+    ("the distance of a member counts as a delay", "4a7dac12", "does not end: pacing", [
+        ("raftd/peers/ping.c", "peer_note_distance(peer, us);", ""),
+    ]),
 ]
