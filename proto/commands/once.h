@@ -22,7 +22,7 @@
 #define ONCE_FORGET_MAX 1024u
 
 struct once {
-    bool is_stored;               /* false: there is no space for the result */
+    bool is_stored;               /* false only from releases up to 0.8, on a full disk */
     const uint8_t *key, *command; /* command.h, txn.h or lease.h */
     size_t key_bytes, command_bytes;
 };

@@ -218,6 +218,7 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
     if (status.health == PROTO_STATUS_DAMAGED && !feed->damage.text[0])
         memcpy(feed->damage.text, status.health_text, sizeof(feed->damage.text));
     feed_note(feed, status.applied_index, status.durable_index, status.health);
+    proposals_on_store_status(feed->options.proposals, &status);
 }
 
 /* While feeding, this polls for changes, but only if no APPLY is in flight: its answer reports the
@@ -369,8 +370,12 @@ static void feed_on_reply(void *context, enum bus_end end, uint16_t type, struct
     if (bus_is_disconnect(end))
         return; /* feed_on_down follows */
     if (end == BUS_REPLIED && feed_on_applied(feed, &call, type, body, &status) &&
-        feed->state == FEED_FEEDING)
+        feed->state == FEED_FEEDING) {
+        if (feed->store_health == PROTO_STATUS_NO_SPACE &&
+            consensus_is_leader(feed->options.consensus))
+            feed_probe(feed);
         return;
+    }
     if (status == PROTO_STATUS_BUSY)
         feed->must_send_again = true;
     feed_resync(feed, status == PROTO_STATUS_BUSY ? BUSY_PAUSE_MS : 0);

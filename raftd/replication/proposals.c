@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "proto/raft/apply.h"
 #include "raftd/replication/backlog.h"
+#include "raftd/replication/result_room.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,6 +37,7 @@ struct proposals {
     uint64_t answered_index; /* as storaged reported it last */
     uint16_t store_health;
     struct backlog backlog;
+    struct result_room room;
 };
 
 struct proposals *proposals_new(struct consensus *consensus)
@@ -121,6 +123,13 @@ static uint16_t growth_status(const struct proposals *proposals, size_t body_byt
                                                                 : PROTO_STATUS_NO_SPACE;
 }
 
+static bool fits_reserve(struct proposals *proposals, struct bytes command)
+{
+    return proposals->store_health != PROTO_STATUS_NO_SPACE ||
+           result_room_admit(&proposals->room, command,
+                             consensus_raft(proposals->consensus)->terms.last_index);
+}
+
 /* ---- proposing ---- */
 
 static struct backlog_batch batch_of(const struct proposals *proposals,
@@ -151,7 +160,8 @@ static struct proposal *proposal_new(struct proposals *proposals, const struct b
         struct bytes command = {record.command, record.command_bytes};
         if (verdicts && verdicts[i] != PROTO_STATUS_OK)
             proposal->refusals[i] = verdicts[i];
-        else if (growth != PROTO_STATUS_OK && !record.may_use_reserve)
+        else if (growth != PROTO_STATUS_OK &&
+                 !(record.may_use_reserve && fits_reserve(proposals, command)))
             proposal->refusals[i] = (uint8_t)growth;
         else if (is_leader && !backlog_admit(&proposals->backlog, &batch, command))
             proposal->refusals[i] = PROTO_STATUS_BUSY;
@@ -302,6 +312,13 @@ void proposals_on_skipped(struct proposals *proposals, uint64_t index)
 void proposals_on_store_health(struct proposals *proposals, uint16_t health)
 {
     proposals->store_health = health;
+    if (health != PROTO_STATUS_NO_SPACE || !consensus_is_leader(proposals->consensus))
+        proposals->room = (struct result_room){0};
+}
+
+void proposals_on_store_status(struct proposals *proposals, const struct store_status *status)
+{
+    result_room_on_status(&proposals->room, status);
 }
 
 /* Another leader has replaced the entries on this node, but a later leader may still have them. So

@@ -204,8 +204,9 @@ static int exchange_on_send(void *context, char *peer, char *own, int peer_port,
 }
 
 /* An open connection takes a write even if its server hangs, and that attempt may be applied after
- * a retry. So only writes that nodes always deduplicate use one; on a full disk, deletes are not.
- * Before 7.80, libcurl refuses the callback, and each write gets a new connection. */
+ * a retry. So only writes that nodes always deduplicate use one. Release 0.8 does not deduplicate
+ * deletes on a full disk. Before 7.80, libcurl refuses the callback, and each write gets a new
+ * connection. */
 static bool exchange_set_reuse(struct exchange *exchange, const struct client_request *request)
 {
     CURL *curl = exchange->curl;

@@ -443,6 +443,8 @@ foreach name : ['Atomic', 'Limits', 'FullDisk']
     is_parallel: not (name == 'Atomic' and get_option('sanitize')),
     depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
+test('full_disk_retries', find_program('clients/full_disk_retries.py'), suite: 'integration', timeout: 600,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 test('large_deletes_nightly', large_deletes, args: 'Atomic', suite: 'nightly', timeout: 1200, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
 # The sanitizers and MALLOC_PERTURB_ need memory of their own.

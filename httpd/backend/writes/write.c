@@ -21,9 +21,7 @@ static struct once once_of(const struct request *request)
     size_t length = strlen(key);
     while (length > 0 && (key[length - 1] == ' ' || key[length - 1] == '\t'))
         length--;
-    return (struct once){.is_stored = !request->write->is_unstored,
-                         .key = (const uint8_t *)key,
-                         .key_bytes = length};
+    return (struct once){.is_stored = true, .key = (const uint8_t *)key, .key_bytes = length};
 }
 
 bool write_has_valid_key(const struct request *request)

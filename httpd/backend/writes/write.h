@@ -45,7 +45,6 @@ struct write {
     uint64_t lease_seed; /* proto/commands/lease.h */
 
     /* Set by writes.c. */
-    bool is_unstored; /* the disk is too full to store the result for an Idempotency-Key */
     bool is_repeated; /* the result is that of an earlier request with the same Idempotency-Key */
     bool is_in_doubt; /* it was sent, and may be applied although there is no result */
     size_t command_start; /* in the message that writes_place_body has begun */

@@ -83,19 +83,6 @@ static void fail(struct request *request, unsigned status, const struct leader_h
         request->front->answer_status(request, status, hint);
 }
 
-/* A full disk has space for deletes, but not for their results. So the command of a delete is sent
- * again without storing its result. false: this is not possible. */
-static bool send_unstored(struct request *request)
-{
-    struct write *write = request->write;
-    if (!request->head.idempotency_key || !write->may_use_reserve || write->is_unstored ||
-        (write->kind->on_sent && !write->work_limit)) /* the command cannot be encoded again */
-        return false;
-    write->is_unstored = true;
-    request_move(request, &request->front->writes->queues[SMALL].unsent);
-    return true;
-}
-
 static struct queue *send_again(struct request *request)
 {
     struct queue *queue =
@@ -156,8 +143,6 @@ static void write_answer(struct request *request, const struct result_record *re
                          const struct leader_hint *hint)
 {
     bool has_limit = request->write->work_limit > 0;
-    if (record->status == PROTO_STATUS_NO_SPACE && send_unstored(request))
-        return;
     if (record->status == PROTO_STATUS_BUSY && has_limit)
         send_after_pause(request);
     else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->head.is_optional)
@@ -225,13 +210,6 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
 
 /* ---- sending ---- */
 
-/* Deletes may use the reserve of a full disk, but not to store their results. */
-static bool may_use_reserve(const struct request *request)
-{
-    const struct write *write = request->write;
-    return write->may_use_reserve && (!request->head.idempotency_key || write->is_unstored);
-}
-
 static const struct format *format_of(const struct write *write)
 {
     return write->head.since ? &propose_since_format : &propose_format;
@@ -242,7 +220,7 @@ static size_t add_command(const struct request *request, const struct format *fo
                           struct buffer *message)
 {
     format_add(message, format,
-               &(struct propose_record){.may_use_reserve = may_use_reserve(request)});
+               &(struct propose_record){.may_use_reserve = request->write->may_use_reserve});
     size_t start = message->length;
     write_encode(request, message);
     wire_end_blob(message, start);

@@ -275,7 +275,7 @@ class Limits(Case):
             client.call("LeaseTimeToLive", ID=lease, keys=True)
 
 
-class FullDisk(Case):
+class SmallDisk(Case):
     def disk(self):
         """A small file system, in a mount namespace of this process."""
         if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.call(["mount", "--make-rprivate", "/"]):
@@ -285,6 +285,8 @@ class FullDisk(Case):
         self.addCleanup(subprocess.check_call, ["umount", "--lazy", folder])
         return folder
 
+
+class FullDisk(SmallDisk):
     def check(self, nodes, disk):
         """Each leaf has a key of the lease, so deleting all at once would copy the whole file."""
         node, keys = nodes[0], names(40000)

@@ -207,8 +207,8 @@ START_TEST(test_full_disk_survives_kills)
 }
 END_TEST
 
-/* Deletes keys that do not exist, which fills the log. Returns how often one was refused first. There is
- * no space for the results of deletes with an Idempotency-Key. */
+/* Deletes keys that do not exist, which fills the log. Returns how often one was refused first. Half of
+ * them store a result. */
 static unsigned delete_missing_keys(unsigned count)
 {
     char target[1100], header[64];

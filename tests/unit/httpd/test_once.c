@@ -61,7 +61,7 @@ START_TEST(test_once_all_writes_of_data_have_a_key)
         fixture_answer_free(&answer);
         ck_assert_uint_eq(last_once().command[0], cases[i].operation);
         ck_assert(last_once().is_stored);
-        ck_assert(!fixture.last_proposed.may_use_reserve); /* the result needs space */
+        ck_assert(fixture.last_proposed.may_use_reserve == !strncmp(cases[i].request, "DELETE", 6));
     }
     buffer_free(&result);
     fixture_close(&fixture);
@@ -114,42 +114,5 @@ START_TEST(test_once_keys_have_1_to_255_bytes)
 }
 END_TEST
 
-static void free_space(struct fixture *full)
-{
-    full->status = PROTO_STATUS_OK;
-}
-
-/* Deletes must be possible on a full disk, although their results cannot be stored. */
-START_TEST(test_once_deletes_are_sent_without_storing_on_a_full_disk)
-{
-    static const char *const deletes[] = {"DELETE /kv/a", "DELETE /leases/5"};
-    struct buffer result = {0};
-    fixture_open(&fixture, FOLLOWER_REDIRECT);
-    set_result(PROTO_STATUS_OK, &(struct command_result){0}, &result);
-    fixture.then = free_space;
-    for (unsigned i = 0; i < 2; i++) {
-        fixture.status = PROTO_STATUS_NO_SPACE;
-        struct fixture_answer answer = fixture_do(&fixture, deletes[i], HEADER, NULL);
-        ck_assert_msg(answer.status == 200, "%s", answer.text);
-        fixture_answer_free(&answer);
-        ck_assert(!last_once().is_stored);
-        ck_assert(fixture.last_proposed.may_use_reserve);
-        ck_assert_uint_eq(fixture.calls, 2 * (i + 1));
-    }
-    fixture.then = NULL;
-    fixture.status = PROTO_STATUS_NO_SPACE;
-    struct fixture_answer answer = fixture_do(&fixture, "DELETE /kv/a", HEADER, NULL);
-    ck_assert_int_eq(answer.status, 503);
-    fixture_answer_free(&answer);
-    answer = fixture_do(&fixture, "PUT /kv/a", HEADER, "v");
-    ck_assert_int_eq(answer.status, 503);
-    fixture_answer_free(&answer);
-    ck_assert_uint_eq(fixture.calls, 4 + 2 + 1);
-    buffer_free(&result);
-    fixture_close(&fixture);
-}
-END_TEST
-
 UNIT_MAIN("once", test_once_all_writes_of_data_have_a_key,
-          test_once_answers_have_the_first_revision, test_once_keys_have_1_to_255_bytes,
-          test_once_deletes_are_sent_without_storing_on_a_full_disk)
+          test_once_answers_have_the_first_revision, test_once_keys_have_1_to_255_bytes)

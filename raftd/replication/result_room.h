@@ -1,0 +1,26 @@
+/* The part of a full disk's reserve that holds the results of deletes with an Idempotency-Key
+ * (proto/commands/once.h). Without its result, a retried delete would be applied again.
+ *
+ * Most deletes free more than their results take, so the leader limits only the growth of the store.
+ * Beyond that, it refuses such deletes until keys are deleted or results expire. */
+#pragma once
+
+#include "common/limits.h"
+#include "proto/commands/command.h"
+#include "proto/status/status.h"
+
+/* The room is this part of the reserve, or of what another program has left of it. Checkpoints need the rest. */
+#define RESULT_ROOM_SHARE 4u
+#define RESULT_ROOM_BYTES_MIN (128u << 10)
+#define RESULT_ROOM_ESTIMATE_BYTES 1024u /* of one result, until storaged reports its size */
+
+/* Zeros, unless this node leads with a full disk. */
+struct result_room {
+    uint64_t since_index; /* the entry before the first result; no later one stores a key */
+    uint64_t lowest_bytes, grown_bytes; /* of the store's used pages since then */
+    uint64_t space_bytes;               /* that would be free without the growth */
+};
+
+/* Whether a command that may use the reserve is accepted. It would follow the entry `last_index`. */
+bool result_room_admit(struct result_room *room, struct bytes command, uint64_t last_index);
+void result_room_on_status(struct result_room *room, const struct store_status *status);

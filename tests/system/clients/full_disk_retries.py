@@ -1,0 +1,88 @@
+#!/usr/bin/python3
+"""Deletes with an Idempotency-Key are applied at most once on a full disk, and still free it.
+
+usage: CONURE_BIN=BUILD full_disk_retries.py [CLASS[.TEST]]
+"""
+import concurrent.futures
+import contextlib
+import json
+import os
+import uuid
+
+from support.lib.http_client import connect
+from support.lib.testing import run_tests
+from support.lib.timing import wait_for
+from system.clients.large_deletes import SmallDisk, count, delete_in_shell, fill, meanwhile, names
+
+ROOM_BYTES, KEY_BYTES = 4 << 20, 255  # at most; ONCE_KEY_BYTES_MAX
+RESULTS_MAX = ROOM_BYTES // (2 * KEY_BYTES)  # the key is stored twice
+CLIENTS = 8
+
+
+def send(connection, line, key=None, body=None):
+    connection.request(*line.split(), body, {"Idempotency-Key": key} if key else {})
+    response = connection.getresponse()
+    return response.status, response.read()
+
+
+class Retries(SmallDisk):
+    def begin(self, keys):
+        """Another program fills the disk, and also takes the space that the node gives back."""
+        def take_space():
+            free = os.statvfs(disk)
+            with open(self.filler, "ab") as file, contextlib.suppress(OSError):
+                os.posix_fallocate(file.fileno(), file.tell(), free.f_bavail * free.f_frsize - (256 << 10))
+
+        disk = self.disk()
+        self.node, = self.start(disk)
+        self.filler, self.filling = f"{disk}/filler", self.enterContext(contextlib.ExitStack())
+        fill(self.node, keys, 1500)
+        self.filling.enter_context(meanwhile(take_space))
+        wait_for("a full disk", lambda: self.send(f"PUT /kv/rest/{uuid.uuid4()}", body="v" * 100_000)[0] == 503)
+
+    def send(self, *arguments, **options):
+        with contextlib.closing(connect(self.node.http)) as connection:
+            return send(connection, *arguments, **options)
+
+    def delete_until_refused(self, keys):
+        """Returns how many deletes have succeeded."""
+        def client(own):
+            with contextlib.closing(connect(self.node.http)) as connection:
+                for done, key in enumerate(own):
+                    status, text = send(connection, f"DELETE /kv/{key}", uuid.uuid4().hex.ljust(KEY_BYTES, "x"))
+                    if status != 200:
+                        self.assertEqual((status, b"nothing was changed" in text), (503, True), text)
+                        return done
+            return len(own)
+        with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
+            return sum(pool.map(client, [keys[first::CLIENTS] for first in range(CLIENTS)]))
+
+    def test_retry_spares_a_newer_write(self):
+        self.begin(["k/a", "k/b", "k/c"])
+        deletes = [("DELETE /kv/k/a", "key"), ("DELETE /kv/k/d", "missing"), ("DELETE /kv?prefix=k/b", "range"),
+                   ("POST /txn", "txn", json.dumps({"then": [{"delete": {"key": "k/c"}}]}))]
+        responses = [self.send(*each) for each in deletes]
+        self.assertEqual(([status for status, _ in responses], count(self.node)), ([200] * 4, 0))
+        self.filling.close()
+        os.unlink(self.filler)
+        fill(self.node, ["k/a", "k/b", "k/c", "k/d"])
+        self.assertEqual(([self.send(*each) for each in deletes], count(self.node)), (responses, 4))
+
+    def test_results_are_limited_and_deletes_still_free_the_disk(self):
+        keys = names(2000)
+        self.begin(keys)
+        self.assertIn(self.delete_until_refused(["missing"] * RESULTS_MAX), range(100, RESULTS_MAX))
+        self.assertEqual(self.send(f"DELETE /kv/{keys[0]}")[0], 200)
+        self.assertEqual(delete_in_shell(self.node), len(keys) - 1)
+        wait_for("room for a result", lambda: self.send("DELETE /kv/missing", "later")[0] == 200)
+        index = self.node.status()["applied_index"]
+        wait_for("a checkpoint", lambda: self.node.status()["durable_index"] >= index)
+        self.assertNotIn("checkpoint_failed", self.node.output())
+
+    def test_deletes_that_free_space_are_not_limited(self):
+        self.begin(names(RESULTS_MAX))
+        self.assertEqual(self.delete_until_refused(names(RESULTS_MAX)), RESULTS_MAX)
+
+
+if __name__ == "__main__":
+    run_tests()
