@@ -242,6 +242,7 @@ static struct node_state node_state_of(const struct raftd *raftd)
                                .applied_index = feed_applied_index(raftd->feed),
                                .version_min = consensus_membership(raftd->consensus)->version_min,
                                .key_budget = raftd->key_budget,
+                               .short_key_budget = raftd->short_key_budget,
                                .is_behind = catch_up_is_behind(&raftd->catch_up),
                                .member_id = own ? own->traits.member_id : former_id,
                                .stays_learner = own && own->traits.stays_learner,

@@ -129,13 +129,18 @@ static uint64_t bytes_appended(const struct nodes *nodes)
     return log ? log_bytes_appended(log) : 0;
 }
 
+uint32_t nodes_disk_key_budget(const struct nodes *nodes)
+{
+    return nodes->key_budget;
+}
+
 /* Between two samples, clients can write more than fits into a small memory. */
-uint32_t nodes_key_budget(const struct nodes *nodes)
+uint32_t nodes_memory_key_budget(const struct nodes *nodes)
 {
     uint64_t appended = bytes_appended(nodes); /* begins again if the log is replaced */
     uint64_t growth = 2 * (appended - MIN(appended, nodes->counted_bytes));
     uint64_t file_bytes = nodes->file_bytes ? nodes->file_bytes + growth : 0;
-    return MIN(nodes->key_budget, key_budget_of_memory(nodes->memory_bytes, file_bytes));
+    return key_budget_of_memory(nodes->memory_bytes, file_bytes);
 }
 
 /* ---- the httpd of each member ---- */

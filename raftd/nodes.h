@@ -13,8 +13,9 @@ void nodes_free(struct nodes *nodes);
 void nodes_on_own(struct nodes *nodes, struct node_sample *sample);
 /* Samples of another member. */
 void nodes_on_samples(struct nodes *nodes, uint64_t from, struct message_list samples);
-/* The lowest key budget of the members, by their last samples (proto/commands/key_budget.h). */
-uint32_t nodes_key_budget(const struct nodes *nodes);
+/* The lowest key budgets of the members, by their last samples (proto/commands/key_budget.h). */
+uint32_t nodes_disk_key_budget(const struct nodes *nodes);
+uint32_t nodes_memory_key_budget(const struct nodes *nodes);
 /* Whether the httpd of this member has lately sent a sample, and had not just started then. So it is not
  * stopped, does not hang, and does not crash in a loop. */
 bool nodes_has_steady_httpd(const struct nodes *nodes, uint64_t member);

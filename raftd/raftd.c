@@ -215,11 +215,14 @@ static void give_back_space(struct raftd *raftd)
         log_give_back(log);
 }
 
-static uint32_t key_budget_of(const struct raftd *raftd, uint16_t health)
+static void update_key_budgets(struct raftd *raftd, uint16_t health)
 {
-    if (consensus_membership(raftd->consensus)->version_min < COMMAND_WITH_KEY_BUDGET_SINCE)
-        return 0;
-    return health == PROTO_STATUS_NO_SPACE ? KEY_BUDGET_MIN : nodes_key_budget(raftd->nodes);
+    uint16_t version = consensus_membership(raftd->consensus)->version_min;
+    uint32_t disk =
+        health == PROTO_STATUS_NO_SPACE ? KEY_BUDGET_MIN : nodes_disk_key_budget(raftd->nodes);
+    uint32_t memory = nodes_memory_key_budget(raftd->nodes);
+    raftd->key_budget = version >= COMMAND_WITH_KEY_BUDGET_SINCE ? MIN(disk, memory) : 0;
+    raftd->short_key_budget = version >= COMMAND_WITH_SHORT_KEYS_SINCE && memory < disk ? disk : 0;
 }
 
 /* Near the limit, space is freed and used up several times a second, so disk_space counts, too. */
@@ -248,9 +251,9 @@ void raftd_flush(struct raftd *raftd)
     handover_flush(raftd);
     changes_flush(raftd->changes);
     founding_flush(&raftd->founding);
-    raftd->key_budget = key_budget_of(raftd, health);
+    update_key_budgets(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
-    leases_flush(raftd->leases, raftd->key_budget,
+    leases_flush(raftd->leases, raftd->key_budget, raftd->short_key_budget,
                  !raftd->arrivals.awaited &&
                      !conditions_with(raftd->health.own.conditions, NO_DATA));
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out),

@@ -109,8 +109,8 @@ struct raftd {
     bool drains_as_leader;
     struct loop_timer files_timer;
     const char *hidden_file;
-    uint64_t instance;          /* random; distinguishes processes with the same node_id */
-    uint32_t key_budget;        /* for new commands (proto/commands/key_budget.h) */
+    uint64_t instance; /* random; distinguishes processes with the same node_id */
+    uint32_t key_budget, short_key_budget; /* for new commands (proto/commands/key_budget.h) */
     uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
 };
 

@@ -71,7 +71,7 @@ void answer_set_problem(const struct front *front, unsigned status, const struct
         problem_set(
             problem, HTTP_NOT_FOUND,
             "there is no such lease (it may have expired), or it is full: %s; nothing was changed",
-            key_limits_text(KEY_LIMIT_LEASE, front->node_state.key_budget));
+            key_limits_text(KEY_LIMIT_LEASE, front->node_state.key_budget, 0));
     problem->outcome_unknown = status == PROTO_STATUS_UNKNOWN;
     problem->token_error = status == PROTO_STATUS_NO_TOKEN ? PROBLEM_TOKEN_INVALID : NULL;
     if (status != PROTO_STATUS_UNAVAILABLE)
@@ -103,7 +103,8 @@ void answer_too_many_keys(struct request *request)
     struct problem problem;
     problem_set(&problem, HTTP_CONTENT_TOO_LARGE,
                 "%s; nothing was deleted. Delete the keys in smaller ranges",
-                key_limits_text(KEY_LIMIT_DELETE, request->write->key_budget));
+                key_limits_text(KEY_LIMIT_DELETE, request->write->key_budget,
+                                request->write->short_key_budget));
     request_answer_problem(request, &problem);
 }
 

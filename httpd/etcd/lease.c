@@ -95,7 +95,8 @@ static void answer_revoke(struct request *request, const struct result_record *r
     if (result.status == PROTO_STATUS_NOT_FOUND)
         call_fail(call, &etcd_no_lease);
     else if (result.status == PROTO_STATUS_TOO_LARGE)
-        call_fail(call, etcd_too_many_keys(KEY_LIMIT_DELETE, call->write.key_budget));
+        call_fail(call, etcd_too_many_keys(KEY_LIMIT_DELETE, call->write.key_budget,
+                                           call->write.short_key_budget));
     else if (result.status)
         call_fail_status(call, result.status);
     else

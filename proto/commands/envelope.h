@@ -14,7 +14,7 @@ struct envelope {
     uint32_t work_limit;   /* work.h */
     const uint8_t *author; /* proto/author.h */
     size_t author_bytes;
-    uint32_t key_budget; /* key_budget.h */
+    uint32_t short_key_budget, key_budget; /* key_budget.h */
     uint64_t token;      /* token.h: the number of a token or user, or TOKEN_ADMIN */
     bool checks_keys;    /* token.h; without a token, the entry is invalid */
     uint64_t lease_seed; /* lease.h */

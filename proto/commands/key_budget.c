@@ -11,13 +11,20 @@
  * as the events of a watch. */
 #define COPIES_IN_MEMORY 2u
 
-struct key_limits key_budget_limits(uint32_t budget)
+static uint32_t deleted_keys(uint32_t budget)
 {
-    uint32_t leased = MAX(budget, KEY_BUDGET_MIN);
-    uint32_t all = MAX(UNLEASED_FACTOR * leased, LIMIT_TXN_DELETED_KEYS_MAX);
-    return (struct key_limits){.deleted = MIN(all, KEY_BUDGET_MAX),
+    return MIN(MAX(UNLEASED_FACTOR * budget, LIMIT_TXN_DELETED_KEYS_MAX), KEY_BUDGET_MAX);
+}
+
+struct key_limits key_budget_limits(uint32_t budget, uint32_t short_budget)
+{
+    uint32_t leased = MAX(short_budget ? short_budget : budget, KEY_BUDGET_MIN);
+    uint64_t longest_bytes = LIMIT_KEY_BYTES_CAP + KEY_BUDGET_OVERHEAD_BYTES;
+    return (struct key_limits){.deleted = deleted_keys(leased),
                                .deleted_leased = leased,
-                               .of_lease = budget ? KEY_BUDGET_MAX : LIMIT_LEASE_KEYS_MAX};
+                               .of_lease = budget ? KEY_BUDGET_MAX : LIMIT_LEASE_KEYS_MAX,
+                               .memory_bytes =
+                                   short_budget ? deleted_keys(budget) * longest_bytes : 0};
 }
 
 /* No delete copies more than the whole file, once in its trees and once into the history. */

@@ -21,6 +21,7 @@ static const struct format *const extensible[PROTO_NUMBERS_END] = {
     [PROTO_LOCK_WAIT] = &lock_wait_format,
     [PROTO_LOCK_WAIT_OK] = &lock_wait_format,
     [PROTO_AVAILABILITY_OK] = &availability_ok_format,
+    [PROTO_NODE_STATE] = &node_state_format,
     [PROTO_NODES_OK] = &nodes_ok_format,
     [PROTO_RAFT_STATUS] = &status_request_format,
     [PROTO_RAFT_STATUS_OK] = &raft_status_format,

@@ -78,6 +78,7 @@ struct node_state {
     uint64_t member_id;     /* these two: of this node, as in struct member_traits */
     bool stays_learner;
     uint64_t acknowledged_index; /* at least; see applied_file.h */
+    uint32_t short_key_budget;
 };
 MESSAGE_FORMAT(node_state, node_state)
 

@@ -49,7 +49,7 @@ struct poll_call {
 struct leases {
     struct poll_call polls[POLLS_MAX];
     struct leases_options options;
-    uint32_t key_budget;
+    uint32_t key_budget, short_key_budget;
     uint64_t read_last;
     struct pending_lease pending[LEASES_PENDING_MAX];
     unsigned uses;         /* calls of LEASE_USE and LEASE_LIST_USE in flight */
@@ -403,6 +403,20 @@ static void ask_again(struct leases *leases, uint64_t id)
     begin_call(leases, PROTO_LEASE_USE, lease_use_message(&show), on_shown);
 }
 
+/* LEASE_POLL is frozen, so storaged knows only the lower key budget. */
+static void add_reported(const struct leases *leases, struct buffer *into,
+                         const struct propose_record *record)
+{
+    struct buffer entry = {0};
+    struct envelope envelope;
+    struct bytes command =
+        envelope_decode((struct bytes){record->command, record->command_bytes}, &envelope);
+    envelope.short_key_budget = envelope.key_budget ? leases->short_key_budget : 0;
+    envelope_encode(&entry, &envelope);
+    buffer_append(&entry, command.bytes, command.length);
+    propose_take(into, &entry, record->may_use_reserve);
+}
+
 /* One doubt is resolved at a time. storaged reports the other leases again. */
 static void on_polled(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
@@ -417,11 +431,11 @@ static void on_polled(void *context, enum bus_end end, uint16_t type, struct wir
     while (propose_next(&commands, &record)) {
         uint64_t id = lease_named_by((struct bytes){record.command, record.command_bytes});
         if (!id || !was_named(leases, id)) {
-            propose_add(&certain, &record);
+            add_reported(leases, &certain, &record);
         } else if (!doubted_id) {
             doubted_id = id;
             propose_begin(&leases->doubted_revoke);
-            propose_add(&leases->doubted_revoke, &record);
+            add_reported(leases, &leases->doubted_revoke, &record);
         }
     }
     propose_report(leases, &certain);
@@ -440,11 +454,13 @@ static void send_poll(struct leases *leases)
     begin_call(leases, PROTO_LEASE_POLL, lease_poll_message(&poll), on_polled);
 }
 
-void leases_flush(struct leases *leases, uint32_t key_budget, bool may_age)
+void leases_flush(struct leases *leases, uint32_t key_budget, uint32_t short_key_budget,
+                  bool may_age)
 {
     const struct raft *raft = consensus_raft(leases->options.consensus);
     uint64_t now_ms = loop_now_ms(leases->options.loop);
     leases->key_budget = key_budget;
+    leases->short_key_budget = short_key_budget;
     if (leases->uses && now_ms >= leases->probe_ms) {
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
         feed_probe(leases->options.feed);

@@ -55,4 +55,5 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index);
 /* This node is not the leader any more: its waiting requests are answered by the next one. */
 void leases_on_leadership_lost(struct leases *leases);
 /* Polls storaged, if leases may age. Call at turn end, before messages to other nodes are sent. */
-void leases_flush(struct leases *leases, uint32_t key_budget, bool may_age);
+void leases_flush(struct leases *leases, uint32_t key_budget, uint32_t short_key_budget,
+                  bool may_age);

@@ -19,10 +19,10 @@ void node_state_flush(struct node_state_sender *sender, struct bus_server *serve
 {
     const struct node_state *sent = &sender->sent;
     if (!sender->has_new_front && now.cluster == sent->cluster && now.term == sent->term &&
-        now.key_budget == sent->key_budget && now.is_full == sent->is_full &&
-        now.member_id == sent->member_id && now.stays_learner == sent->stays_learner &&
-        now.is_behind == sent->is_behind && now.version_min == sent->version_min &&
-        !now.applied_index == !sent->applied_index)
+        now.key_budget == sent->key_budget && now.short_key_budget == sent->short_key_budget &&
+        now.is_full == sent->is_full && now.member_id == sent->member_id &&
+        now.stays_learner == sent->stays_learner && now.is_behind == sent->is_behind &&
+        now.version_min == sent->version_min && !now.applied_index == !sent->applied_index)
         return;
     sender->has_new_front = false;
     sender->sent = now;

@@ -6,6 +6,7 @@
 #include "storaged/store/delete_range.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
+#include "storaged/tree/cursor.h"
 
 #include <string.h>
 #include <sys/param.h>
@@ -55,10 +56,32 @@ void admission_add_delete(struct admission *admission)
     admission->writes++;
 }
 
+/* As delete_range_count, but it also adds up the memory of the keys, and stops above `bytes_max`. */
+static int measure_range(struct store *store, struct admission *admission, struct bytes start,
+                         struct bytes end, uint64_t count_max, uint64_t bytes_max)
+{
+    struct view *view = store_borrow_view(store);
+    struct cursor cursor = cursor_of(view);
+    struct tree_record record;
+    int code =
+        start.length ? cursor_seek(&cursor, start, CURSOR_AT_OR_AFTER) : cursor_first(&cursor);
+    while (!code && admission->deleted_keys <= count_max && admission->memory_bytes <= bytes_max) {
+        code = cursor_peek(&cursor, &record);
+        if (code || (end.length && node_compare(record.key, end) >= 0))
+            break;
+        admission->deleted_keys++;
+        admission->memory_bytes += record.key.length + KEY_BUDGET_OVERHEAD_BYTES;
+        store_next_round(store);
+        code = cursor_next(&cursor);
+    }
+    view_close(view);
+    return code < 0 ? code : 0;
+}
+
 int admission_add_range(struct apply *apply, struct admission *admission, struct bytes start,
                         struct bytes end)
 {
-    struct key_limits limits = key_budget_limits(apply->key_budget);
+    struct key_limits limits = key_budget_limits(apply->key_budget, apply->short_key_budget);
     admission->writes++;
     if (admission->status != PROTO_STATUS_OK)
         return 0;
@@ -66,15 +89,17 @@ int admission_add_range(struct apply *apply, struct admission *admission, struct
     uint64_t before = admission->deleted_keys;
     uint64_t count_max =
         MIN(limits.deleted, before + apply_steps_left(apply) / WORK_OF_DELETED_KEY);
-    int code = delete_range_count(apply->store, TREE_KEYS, start, end, count_max,
-                                  &admission->deleted_keys);
+    int code = limits.memory_bytes ? measure_range(apply->store, admission, start, end, count_max,
+                                                   limits.memory_bytes)
+                                   : delete_range_count(apply->store, TREE_KEYS, start, end,
+                                                        count_max, &admission->deleted_keys);
     if (!code)
         code = apply_spend(apply, (MIN(admission->deleted_keys, count_max + 1) - before) *
                                       WORK_OF_DELETED_KEY);
     if (!code)
         code = leases_count_keys(apply->store, start, end, limits.deleted_leased,
                                  &admission->deleted_leased_keys);
-    if (admission->deleted_keys > limits.deleted ||
+    if (admission->deleted_keys > limits.deleted || admission->memory_bytes > limits.memory_bytes ||
         admission->deleted_leased_keys > limits.deleted_leased) {
         admission->status = PROTO_STATUS_TOO_LARGE;
         admission->exceeded = KEY_LIMIT_DELETE;

@@ -14,7 +14,7 @@ struct admission {
     enum key_limit exceeded; /* NONE with the status NO_LEASE: the lease does not exist */
 
     uint32_t writes;
-    uint64_t deleted_keys, deleted_leased_keys; /* by ranges */
+    uint64_t deleted_keys, deleted_leased_keys, memory_bytes; /* by ranges */
     uint32_t new_leases;
     uint32_t leases_count;
     uint64_t leases[LIMIT_TXN_OPERATIONS_MAX]; /* of each key that an existing lease gets */

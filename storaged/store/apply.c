@@ -219,6 +219,7 @@ static struct bytes apply_unwrap(struct apply *apply, struct bytes entry)
     apply->work.limit = envelope.work_limit;
     apply->author = (struct bytes){envelope.author, envelope.author_bytes};
     apply->key_budget = envelope.key_budget;
+    apply->short_key_budget = envelope.short_key_budget;
     apply->token = envelope.token;
     apply->checks_keys = envelope.checks_keys;
     apply->lease_seed = envelope.lease_seed;

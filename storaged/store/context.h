@@ -26,7 +26,7 @@ struct apply {
         uint32_t checked_count; /* in the store's checked_leases (lease_access.h) */
     } work;
     struct bytes author;
-    uint32_t key_budget;
+    uint32_t key_budget, short_key_budget;
     uint64_t token;
     bool checks_keys;
     uint64_t lease_seed;

@@ -94,7 +94,7 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
 /* The changes of one entry share blocks of the history, so its keys count less than single ones. */
 uint64_t delete_range_scout(struct apply *apply, struct bytes start, struct bytes end)
 {
-    uint64_t count_max = MIN(key_budget_limits(apply->key_budget).deleted,
+    uint64_t count_max = MIN(key_budget_limits(apply->key_budget, apply->short_key_budget).deleted,
                              apply_steps_left(apply) / WORK_OF_DELETED_KEY);
     uint64_t count = scouts_keys(
         apply->store, (struct scout_range){start, end, FORWARD, .records = count_max + 1});

@@ -452,9 +452,11 @@ if not get_option('sanitize')
   memory_env = {'CONURE_BIN': meson.project_build_root(), 'MALLOC_PERTURB_': '0'}
   test('large_deletes_memory', large_deletes, suite: ['integration', 'heavy'], timeout: 600, depends: binaries, env: memory_env,
     args: ['SmallMemory.test_largest_range', 'SmallMemory.test_member_that_is_down_counts',
-      'SmallMemory.test_doctor_shows_the_limit_and_a_kill'])
+      'SmallMemory.test_short_keys', 'SmallMemory.test_doctor_shows_the_limit_and_a_kill'])
   test('large_deletes_memory_nightly', large_deletes, args: ['SmallMemory', 'MinimalMemory'], suite: 'nightly', timeout: 1200,
     is_parallel: false, depends: binaries, env: memory_env)
+  test('large_deletes_upgrade', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
+    args: [meson.project_build_root(), large_deletes.full_path(), 'Upgrade'], depends: binaries, env: memory_env)
 endif
 
 parallel_lists = find_program('clients/parallel_lists.py')

@@ -83,9 +83,8 @@ static void on_down(void *context)
 }
 
 /* storaged sends the results of PROPOSE itself (proto/raft/apply.h). */
-static void on_cast(void *context, uint16_t type, struct wire_reader *body)
+static void take_cast(const struct upstream *upstream, uint16_t type, struct wire_reader *body)
 {
-    const struct upstream *upstream = context;
     struct call_result call;
     struct node_state node_state;
     struct barrier barrier;
@@ -114,6 +113,15 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
     struct wire_reader result = wire_reader_of(call.result, call.result_bytes);
     bus_client_take_reply(upstream->front->upstreams[UPSTREAM_RAFTD].client, call.correlation,
                           PROTO_RESULT, &result);
+}
+
+static void on_cast(void *context, uint16_t type, struct wire_reader *body)
+{
+    const struct upstream *upstream = context;
+    struct buffer space = {0};
+    take_cast(upstream,
+              upstream->converter ? upstream->converter->received(type, body, &space) : type, body);
+    buffer_free(&space);
 }
 
 int upstreams_open(struct front *front, struct error *error)

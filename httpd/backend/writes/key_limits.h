@@ -4,4 +4,4 @@
 #include "proto/commands/command.h"
 
 /* Names the limit, and why it is lower than usual if it is. Valid until the next call. */
-const char *key_limits_text(enum key_limit limit, uint32_t budget);
+const char *key_limits_text(enum key_limit limit, uint32_t budget, uint32_t short_budget);

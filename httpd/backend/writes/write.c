@@ -39,6 +39,7 @@ static struct envelope envelope_of(const struct request *request)
         .work_limit = write->work_limit,
         .author = author.bytes,
         .author_bytes = author.length,
+        .short_key_budget = write->short_key_budget,
         .key_budget = write->key_budget,
         .token = request->token,
         .checks_keys = write->checks_keys,
@@ -67,6 +68,7 @@ void write_declare(const struct request *request)
     struct write *write = request->write;
     if (write->needs_key_budget) {
         write->key_budget = node->key_budget;
+        write->short_key_budget = write->is_open_ended ? node->short_key_budget : 0;
         /* storaged checks the rights of a user for each lease that gets a key. */
         write->is_open_ended |= user_is_number(request->token) && !access_rights(request)->is_root;
     }

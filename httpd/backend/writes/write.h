@@ -39,8 +39,8 @@ struct write {
 
     /* Set by write_declare. */
     struct propose_head head;
-    uint32_t key_budget; /* proto/commands/key_budget.h */
-    uint32_t work_limit; /* of the latest attempt; 0: it has none */
+    uint32_t key_budget, short_key_budget; /* proto/commands/key_budget.h */
+    uint32_t work_limit;                   /* of the latest attempt; 0: it has none */
     bool has_author;
     uint64_t lease_seed; /* proto/commands/lease.h */
 

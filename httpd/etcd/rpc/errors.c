@@ -98,10 +98,11 @@ static const struct etcd_error *with_reason(const struct etcd_error *general, co
     return &error;
 }
 
-const struct etcd_error *etcd_too_many_keys(enum key_limit limit, uint32_t budget)
+const struct etcd_error *etcd_too_many_keys(enum key_limit limit, uint32_t budget,
+                                            uint32_t short_budget)
 {
     return with_reason(limit == KEY_LIMIT_LEASE ? &etcd_lease_full : &etcd_too_large,
-                       key_limits_text(limit, budget));
+                       key_limits_text(limit, budget, short_budget));
 }
 
 const struct etcd_error *etcd_key_too_long(size_t bytes_max)

@@ -46,7 +46,8 @@ void etcd_append_status(struct buffer *trailers, const struct etcd_error *error)
 const struct etcd_error *etcd_error_of_status(unsigned status);
 /* These two name the limit, and are valid until the next call. The first is for a write that has
  * exceeded its key budget. */
-const struct etcd_error *etcd_too_many_keys(enum key_limit limit, uint32_t budget);
+const struct etcd_error *etcd_too_many_keys(enum key_limit limit, uint32_t budget,
+                                            uint32_t short_budget);
 const struct etcd_error *etcd_key_too_long(size_t bytes_max);
 /* The code that says the same as an HTTP status, for errors of httpd/http. */
 enum etcd_code etcd_code_of_http(unsigned http_status);

@@ -120,7 +120,8 @@ static void fail(struct txn_call *call, const struct eval_result *result)
     if (result->compares_too_much)
         call_fail(&call->call, &compares_too_much);
     else if (result->exceeded)
-        call_fail(&call->call, etcd_too_many_keys(result->exceeded, call->call.write.key_budget));
+        call_fail(&call->call, etcd_too_many_keys(result->exceeded, call->call.write.key_budget,
+                                                  call->call.write.short_key_budget));
     else if (result->status == PROTO_STATUS_TOO_LARGE)
         call_fail(&call->call, &keeps_too_much);
     else if (result->status == PROTO_STATUS_REFUSED)

@@ -19,7 +19,7 @@ import tempfile
 from entries import SINCE, Entries, pack
 
 ENTRIES_OF_RUN = 2000  # each run begins with an empty store
-VERSION = 10  # of the commands without $CONURE_PREVIOUS
+VERSION = 12  # of the commands without $CONURE_PREVIOUS
 # OK, NOT_FOUND, CONDITION_FAILED, TOO_LARGE, BAD_REQUEST, GAP, REFUSED, NO_LEASE, KEY_REUSED, FORBIDDEN, NO_TOKEN
 STATUSES = {0, 1, 2, 3, 8, 12, 16, 18, 19, 21, 22}
 

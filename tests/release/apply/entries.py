@@ -13,7 +13,7 @@ KEYS = [b"a", b"a/1", b"a/2", b"a/3", b"b", b"b/1", b"b/2", b"c", b"c/1", b"\xff
 PREFIXES = [b"", b"a", b"a/", b"b", b"c/"]
 NAMES = [b"root", b"root", b"ann", b"bob", b""]
 # The MESSAGES_VERSION that has added an operation. Earlier releases must not get it.
-SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9}
+SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12}
 
 
 def pack(layout, *numbers):
@@ -197,6 +197,9 @@ class Entries:
     def with_key_budget(self):
         return pack("BI", 22, self.pick(1024, 1024, 262144) if self.chance(0.95) else self.pick(0, 1023, 262145))
 
+    def with_short_keys(self):
+        return pack("BI", 34, self.pick(2048, 262144) if self.chance(0.95) else self.pick(0, 1023, 262145))
+
     def with_token(self):
         if self.chance(0.07):
             return pack("BQ", 13, self.pick(0, self.revision(), 2**62 + self.below(20), CERTIFIED))
@@ -224,6 +227,8 @@ class Entries:
             in_order.insert(1, (self.with_author, 0.5))
         if self.version >= 9:
             in_order.insert(-2, (self.with_lease_seed, 0.7 if operation in (5, 9) else 0.02))
+        if self.version >= 12:
+            in_order.insert(2, (self.with_short_keys, 0.3))
         chosen = [make for make, probability in in_order if self.chance(probability)]
         if self.chance(0.03):  # only these two can repeat; at most ONCE_DEPTH_MAX times
             chosen += [self.with_client, self.once] * self.pick(1, 2, 13)

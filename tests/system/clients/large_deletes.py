@@ -336,14 +336,14 @@ class Memory(Case):
     """Keys have the maximal length, and values the largest size that is stored in their leaf."""
     KEY_BYTES, VALUE_BYTES = 1024, 950
 
-    def start_limited(self, mib, larger_nodes=0):
+    def start_limited(self, mib, larger_nodes=0, release=None):
         """The last node has the limit. The first one is the leader."""
         self.group = page_cache.Limits(self._testMethodName)
         self.addCleanup(self.group.close)
         self.group.cap_memory(mib << 20)
         self.cluster = Cluster(os.environ["CONURE_BIN"], "--follower-mode=forward", hosts=[])
         for prefix_of_node in [[]] * larger_nodes + [self.group.prefix]:
-            self.cluster.add(prefix=prefix_of_node)
+            self.cluster.add(prefix=prefix_of_node).release = release
         return self.enterContext(self.cluster).nodes
 
     def figure(self, file, name):
@@ -373,27 +373,47 @@ class Memory(Case):
 
 
 class SmallMemory(Memory):
-    DELETED, LEASED = 49152, 12288
-    SHORT = f"at most {DELETED} keys, or {LEASED} leased keys, while a member is short of disk space or memory"
+    DELETED, STEP, SHORT_KEY_BYTES = 49152, 12288, 88
+    SHORT = f"at most {DELETED} keys of 1 KiB, or {LIMIT} short ones"
 
     def test_largest_range(self):
         self.delete_largest_range(*self.start_limited(256), self.DELETED, self.SHORT)
 
     def test_largest_revocation_and_a_larger_expiry(self):
-        """Each key of the first lease has a leaf of its own."""
+        """The keys of the two leases share their leaves."""
         node, = self.start_limited(256)
-        keys, scattered, rest = names(4 * self.LEASED, self.KEY_BYTES), grant(node), grant(node, "3s")
+        keys, scattered, rest = names(2 * self.DELETED, self.KEY_BYTES), grant(node), grant(node, "3s")
         with renewing(node, rest):
             fill(node, keys, self.VALUE_BYTES, lease=rest)
-            fill(node, [*keys[::4], "k/more"], self.VALUE_BYTES, lease=scattered)
+            fill(node, [*keys[::2], "k/more"], self.VALUE_BYTES, lease=scattered)
             self.assert_refused(ask(node, "DELETE", f"/leases/{scattered}"), 413, self.SHORT)
-            ask(node, "DELETE", "/kv/k/more")
+            fill(node, ["k/more"], lease=rest)
             with self.surviving(node):
                 self.assertEqual(ask(node, "DELETE", f"/leases/{scattered}")[0], 200)
             since = node.put("k", "v") + 1
         with self.surviving(node):
-            steps = collections.Counter(revision for _, revision in watch_http(node, since, 3 * self.LEASED))
-        self.assertEqual((list(steps.values()), count(node)), ([self.LEASED] * 3, 0))
+            steps = collections.Counter(revision for _, revision in watch_http(node, since, self.DELETED + 1))
+        self.assertEqual((list(steps.values()), count(node)), ([self.STEP] * 4 + [1], 0))
+
+    def delete_short_keys(self, keys):
+        """As a range, and by an expiry, each in one revision."""
+        node, = self.start_limited(256)
+        fill(node, keys, 400)
+        with self.surviving(node):
+            self.assertEqual(json.loads(ask(node, "DELETE", "/kv?prefix=k/")[1])["deleted"], len(keys))
+        lease = grant(node, "3s")
+        with renewing(node, lease):
+            fill(node, keys, 400, lease=lease)
+            since = node.put("k", "v") + 1
+        with self.surviving(node):
+            wait_for("the expiry", lambda: ask(node, "GET", f"/kv/{keys[0]}")[0] == 404)
+            self.assertEqual(len(watch_etcd(node, since).events), len(keys))
+
+    def test_short_keys(self):
+        self.delete_short_keys(names(60000))
+
+    def test_most_short_keys(self):
+        self.delete_short_keys(names(LIMIT, self.SHORT_KEY_BYTES))
 
     def test_small_writes_and_the_largest_ranges_in_a_large_file(self):
         """With more memory, its memtable and its changed pages could have 256 MiB each."""
@@ -418,9 +438,8 @@ class SmallMemory(Memory):
         leader, _, small = self.start_limited(256, larger_nodes=2)
         wait_for("a sample of each", lambda: all(member["samples"] for member in lines(leader, "/nodes")[0]["members"]))
         small.stop()
-        lease = grant(leader)
-        fill(leader, names(2 * self.LEASED, self.KEY_BYTES), self.VALUE_BYTES, lease=lease)
-        self.assert_refused(ask(leader, "DELETE", f"/leases/{lease}"), 413, self.SHORT)
+        fill(leader, names(self.DELETED + 1, self.KEY_BYTES), 0)
+        self.assert_refused(ask(leader, "DELETE", "/kv?prefix=k/"), 413, self.SHORT)
 
     def test_doctor_shows_the_limit_and_a_kill(self):
         node, = self.start_limited(256)
@@ -437,6 +456,29 @@ class SmallMemory(Memory):
             self.skipTest("the machine has swap space")
         wait_for("the end of storaged", lambda: not os.path.exists(f"/proc/{pid}"))
         self.assertRegex(findings(), r"limit is 256 MiB\n\[!\].* the kernel has killed a process in the node's cgroup")
+
+
+class Upgrade(Memory):
+    """The small node and one other have the release in $CONURE_PREVIOUS at first."""
+
+    def test_both_releases_decide_alike(self):
+        def upgrade(node):
+            node.stop()
+            node.release = None
+            node.start().shell("wait")
+
+        nodes = self.start_limited(256, larger_nodes=2, release=os.environ["CONURE_PREVIOUS"])
+        upgrade(nodes[0])
+        fill(nodes[0], names(60000), 400)
+        for node in nodes:
+            wait_for("a sample of each", lambda: all(each["samples"] for each in lines(node, "/nodes")[0]["members"]))
+            self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, "at most 49152 keys")
+        upgrade(nodes[1])
+        upgrade(nodes[2])
+        nodes[2].shell("finish-upgrade")
+        self.assertEqual([count(node) for node in nodes], [60000] * 3)
+        self.assertEqual(ask(nodes[2], "DELETE", "/kv?prefix=k/")[0], 200)
+        self.assertEqual([count(node) for node in nodes], [0] * 3)
 
 
 class MinimalMemory(Memory):

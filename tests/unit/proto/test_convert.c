@@ -81,6 +81,8 @@ static uint64_t last_version(const struct format *format)
 
 static bool is_local_read_or_status(const struct proto_entry *entry)
 {
+    if (entry->number == PROTO_NODE_STATE) /* the only status that needs no call */
+        return true;
     bool is_status = strstr(entry->name, "STATUS") || entry->number == PROTO_AVAILABILITY_OK ||
                      entry->number == PROTO_NODES_OK;
     enum proto_role caller = entry->kind == PROTO_KIND_CALL ? entry->from : entry->to;

@@ -11,7 +11,7 @@
 
 #define LEASE 0x1122334455667788u
 
-enum { WORK, AUTHOR, BUDGET, TOKEN, CHECK, SEED, CLIENT, ONCE, WRAPPERS_COUNT };
+enum { WORK, AUTHOR, SHORT, BUDGET, TOKEN, CHECK, SEED, CLIENT, ONCE, WRAPPERS_COUNT };
 #define HAS(set, wrapper) ((set) >> (wrapper)&1u)
 
 static struct envelope envelope_with(unsigned set)
@@ -20,6 +20,7 @@ static struct envelope envelope_with(unsigned set)
     return (struct envelope){.work_limit = HAS(set, WORK) * 256,
                              .author = name,
                              .author_bytes = HAS(set, AUTHOR) ? 3 : 0,
+                             .short_key_budget = HAS(set, SHORT) * KEY_BUDGET_MIN,
                              .key_budget = HAS(set, BUDGET) * KEY_BUDGET_MAX,
                              .token = HAS(set, TOKEN) ? USER_NUMBER_MIN : 0,
                              .checks_keys = HAS(set, TOKEN) && HAS(set, CHECK),
@@ -67,8 +68,10 @@ START_TEST(test_envelope_needs_its_newest_wrapper)
 {
     for (unsigned set = 0; set < 1u << WRAPPERS_COUNT; set++) {
         struct envelope envelope = envelope_with(set);
-        bool is_incidental = envelope.work_limit || envelope.author_bytes || envelope.lease_seed;
-        unsigned since = envelope.lease_seed                           ? 9
+        bool is_incidental = envelope.work_limit || envelope.author_bytes || envelope.lease_seed ||
+                             envelope.short_key_budget;
+        unsigned since = envelope.short_key_budget                     ? 12
+                         : envelope.lease_seed                         ? 9
                          : is_incidental                               ? 8
                          : envelope.key_budget || envelope.checks_keys ? 7
                          : envelope.client.client_bytes                ? 6
@@ -95,6 +98,7 @@ START_TEST(test_envelope_round_trip)
         ck_assert_uint_eq(envelope_work_limit(bytes_in(&entry)), sent.work_limit);
         ck_assert_uint_eq(received.author_bytes, sent.author_bytes);
         ck_assert_uint_eq(received.key_budget, sent.key_budget);
+        ck_assert_uint_eq(received.short_key_budget, sent.short_key_budget);
         ck_assert_uint_eq(received.token, sent.token);
         ck_assert_uint_eq(received.lease_seed, sent.lease_seed);
         ck_assert(received.checks_keys == sent.checks_keys);

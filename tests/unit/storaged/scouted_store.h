@@ -310,12 +310,14 @@ static void try_command(struct buffer *command)
     bool is_leader = PICK(0, 1);
     uint64_t index = store_applied_index(model.store) + 1;
     was_sent[command->bytes[0]] = true;
-    envelope_encode(&wrapped, &(struct envelope){.work_limit = (uint32_t)PICK(0, WORK_LIGHT_MAX),
-                                                 .author = (const uint8_t *)"ann",
-                                                 .author_bytes = PICK(0, 3),
-                                                 .key_budget = (uint32_t)PICK(0, KEY_BUDGET_MIN),
-                                                 .token = TOKEN_ADMIN,
-                                                 .checks_keys = PICK(0, 1)});
+    envelope_encode(&wrapped,
+                    &(struct envelope){.work_limit = (uint32_t)PICK(0, WORK_LIGHT_MAX),
+                                       .author = (const uint8_t *)"ann",
+                                       .author_bytes = PICK(0, 3),
+                                       .short_key_budget = (uint32_t)PICK(0, KEY_BUDGET_MAX),
+                                       .key_budget = (uint32_t)PICK(0, KEY_BUDGET_MIN),
+                                       .token = TOKEN_ADMIN,
+                                       .checks_keys = PICK(0, 1)});
     buffer_append(&wrapped, command->bytes, command->length);
     struct apply_entry entry = entry_of(&wrapped);
     waiting_calls_begin(&calls);

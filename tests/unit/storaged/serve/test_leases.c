@@ -407,8 +407,8 @@ START_TEST(test_leases_key_budget_follows_the_free_space)
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++)
         ck_assert_uint_eq(key_budget_of_disk(rows[i].free_mib << 20, rows[i].file_mib << 20),
                           rows[i].budget);
-    ck_assert_uint_eq(key_budget_limits(4096).deleted, 16384);
-    ck_assert_uint_eq(key_budget_limits(8192).deleted, 32768);
+    ck_assert_uint_eq(key_budget_limits(4096, 0).deleted, 16384);
+    ck_assert_uint_eq(key_budget_limits(8192, 0).deleted, 32768);
 }
 END_TEST
 

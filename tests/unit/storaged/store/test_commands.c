@@ -222,6 +222,12 @@ static void build_revoke_with_key_budget(struct buffer *into)
     build_revoke_with_key_check(into);
 }
 
+static void build_revoke_with_short_keys(struct buffer *into)
+{
+    envelope_encode(into, &(struct envelope){.short_key_budget = 262144, .key_budget = 1024});
+    build_revoke_with_key_check(into);
+}
+
 /* Its eight compares and operations take 64 steps, although the compares fail. */
 static void build_txn_with_steps(struct buffer *into, uint32_t steps)
 {
@@ -358,6 +364,8 @@ static const struct row {
      "fe98289e00026407c8abc1f950607293"},
     {build_grant_with_seed, "2132526352bfc6010005581b000000000000", "0000341200000000000000",
      "6ea68d31428c67bbd430d9c35fdd7a04"},
+    {build_revoke_with_short_keys, "220000040016000400000dffffffffffffffff1206004c00000000000000",
+     "1200000000000000000000", "6ea68d31428c67bbd430d9c35fdd7a04"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 

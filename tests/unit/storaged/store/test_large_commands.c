@@ -16,6 +16,8 @@
 
 static struct store *store;
 static struct buffer command;
+static struct envelope envelope = {.key_budget = KEY_BUDGET_MAX};
+static uint16_t expected_status;
 static uint64_t peak_pages;
 static uint32_t bounds[RANGES + 1];
 
@@ -29,12 +31,12 @@ static void run(void)
 {
     struct buffer bytes = {0};
     struct command_result result;
-    envelope_encode(&bytes, &(struct envelope){.key_budget = KEY_BUDGET_MAX});
+    envelope_encode(&bytes, &envelope);
     buffer_append(&bytes, command.bytes, command.length);
     struct apply_entry entry = {1, ENTRY_COMMAND, bytes.bytes, bytes.length};
     ck_assert_int_eq(store_apply(store, &entry, &result), 0);
     struct bytes answer = store_txn_result(store);
-    ck_assert_uint_eq(answer.length ? wire_load_u16(answer.bytes) : result.status, PROTO_STATUS_OK);
+    ck_assert_uint_eq(answer.length ? wire_load_u16(answer.bytes) : result.status, expected_status);
     buffer_free(&bytes);
     buffer_free(&command);
 }
@@ -145,6 +147,54 @@ START_TEST(test_memory_lowers_the_key_budget)
 }
 END_TEST
 
+/* Spreads leased keys over the ranges of run_on_ranges. The first one is `more` bytes longer. */
+static void put_keys(uint32_t count, size_t key_bytes, size_t more)
+{
+    static uint8_t key[LIMIT_KEY_BYTES_CAP];
+    for (uint32_t i = 0; i < count; i++) {
+        wire_store_u32(key, __builtin_bswap32(i % (KEYS / RANGES * RANGES)));
+        wire_store_u32(key + 4, i);
+        command_encode(&command, &(struct command){COMMAND_PUT, .key = key,
+                                                   .key_bytes = key_bytes + (i ? 0 : more),
+                                                   .lease.id = LEASE});
+        run();
+    }
+}
+
+static void revoke_lease(bool is_expired)
+{
+    lease_revoke_encode(&command, &(struct lease_revoke){.id = LEASE, .is_expired = is_expired});
+    run();
+}
+
+/* These are results of commands, so they never change. */
+START_TEST(test_short_keys_may_take_the_memory_of_the_longest)
+{
+    enum { COUNT = 18432, KEY_BYTES = 896 }; /* (896 + 128) * 18,432 = (1,024 + 128) * 16,384 */
+    begin(4, 0);
+    run_on_ranges((struct eval_item){EVAL_DELETE});
+    envelope = (struct envelope){.key_budget = KEY_BUDGET_MIN, .short_key_budget = COUNT};
+    put_keys(COUNT, KEY_BYTES, 0);
+    envelope.short_key_budget = COUNT - 1;
+    expected_status = PROTO_STATUS_TOO_LARGE;
+    revoke_lease(false);
+    run_on_ranges((struct eval_item){EVAL_DELETE});
+    envelope.short_key_budget = COUNT;
+    expected_status = PROTO_STATUS_OK;
+    run_on_ranges((struct eval_item){EVAL_DELETE});
+    put_keys(COUNT, KEY_BYTES, 1);
+    expected_status = PROTO_STATUS_TOO_LARGE;
+    revoke_lease(false);
+    run_on_ranges((struct eval_item){EVAL_DELETE});
+    expected_status = PROTO_STATUS_OK;
+    revoke_lease(true);
+    revoke_lease(true);
+    ck_assert_uint_eq(store_keys(store), COUNT - 2 * KEY_BUDGET_MIN);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("large_commands", test_memory_of_a_lease_end, test_memory_of_a_walk_over_a_lease,
           test_memory_of_a_range_with_short_keys, test_memory_of_many_small_ranges,
-          test_memory_lowers_the_key_budget)
+          test_memory_lowers_the_key_budget, test_short_keys_may_take_the_memory_of_the_longest)
