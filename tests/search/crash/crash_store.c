@@ -125,11 +125,14 @@ static bool apply_some(struct round *round, struct store *store)
                      : random_below(round->random, mix.many_one_in) ? 4
                                                                     : mix.entries_max;
     unsigned count = 1 + random_below(round->random, below);
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
         if (model_apply_next(&round->model, store)) {
             fprintf(stderr, "cannot apply: %s\n", store_damage(store));
             return false;
         }
+        if (program.round % 3 == 0 && random_below(round->random, count) == 0)
+            (void)pager_spill(store_pager(store)); /* as a large delete does */
+    }
     return true;
 }
 

@@ -13,10 +13,10 @@ crash_mutant_lib = static_library('crash_mutant', '../../../storaged/tree/meta.c
   dependencies: [storaged_dep], implicit_include_directories: false,
   c_args: ['-include', meson.current_source_dir() / 'mutant.h'])
 crash_store_mutants = executable('crash_store_mutants', 'crash_store.c', 'mapping.c', 'mutant.c', 'store_round.c',
-  link_args: ['-Wl,--wrap=mmap64,--wrap=munmap'], link_whole: crash_mutant_lib, link_with: [crash_lib, crash_model_lib],
+  link_args: ['-Wl,--wrap=mmap64,--wrap=munmap,--wrap=pager_spill'], link_whole: crash_mutant_lib, link_with: [crash_lib, crash_model_lib],
   c_args: '-DCRASH_MUTANTS', dependencies: [storaged_dep], implicit_include_directories: false)
 test('crash_store_mutants', find_program('mutants.sh'),
-  args: [crash_store_mutants, 'skip-first-sync', 'skip-second-sync', 'meta-first', 'reuse-early', 'no-checksum'],
+  args: [crash_store_mutants, 'skip-first-sync', 'skip-second-sync', 'meta-first', 'reuse-early', 'no-checksum', 'spill-unsynced'],
   suite: 'crash', timeout: 300)
 
 # raftd's log, with small segments and syncs that can be left out.

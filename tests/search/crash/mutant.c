@@ -2,11 +2,13 @@
 #include "tests/search/crash/mutant.h"
 
 #include "common/buffer.h"
+#include "storaged/tree/pager.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 static enum mutant mutant_now;
+static bool has_spilled;
 
 /* META_FIRST: these pages are written after the meta page. */
 static struct held {
@@ -27,6 +29,7 @@ bool mutant_choose(const char *name)
         [MUTANT_REUSE_EARLY] = "reuse-early",
         [MUTANT_NO_CHECKSUM] = "no-checksum",
         [MUTANT_NO_SKIP] = "no-skip",
+        [MUTANT_SPILL_UNSYNCED] = "spill-unsynced",
     };
     for (unsigned i = 0; i < sizeof(names) / sizeof(*names); i++)
         if (!strcmp(names[i], name)) {
@@ -36,9 +39,20 @@ bool mutant_choose(const char *name)
     return false;
 }
 
+bool __real_pager_spill(struct pager *pager);
+bool __wrap_pager_spill(struct pager *pager);
+bool __wrap_pager_spill(struct pager *pager)
+{
+    has_spilled = __real_pager_spill(pager);
+    return has_spilled;
+}
+
 int mutant_sync(const char *point, int fd)
 {
     bool first = !strcmp(point, "tree.page.sync"), second = !strcmp(point, "tree.meta.sync");
+    has_spilled = has_spilled && !second;
+    if (mutant_now == MUTANT_SPILL_UNSYNCED && first && has_spilled)
+        return 0;
     if (mutant_now == MUTANT_META_FIRST && first)
         return 0;
     if (mutant_now == MUTANT_META_FIRST && second) {

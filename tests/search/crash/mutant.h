@@ -19,6 +19,7 @@ enum mutant {
     MUTANT_REUSE_EARLY,      /* freed pages are reused one commit too early */
     MUTANT_NO_CHECKSUM,      /* checksums are not verified */
     MUTANT_NO_SKIP,          /* numbers of transactions that a crash interrupted are used again */
+    MUTANT_SPILL_UNSYNCED,   /* SKIP_FIRST_SYNC, but only after pages were written early */
 };
 
 /* `name` is, for example, "skip-first-sync". Returns false if there is no such mutant. */
