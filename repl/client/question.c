@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -14,6 +15,9 @@
 #define ANSWER_S 30
 /* A terminal keeps no longer line, so one read takes a whole answer, and nothing after it. */
 #define TERMINAL_LINE_BYTES 4096u
+#define ANSWER_BYTES_MAX 4 /* "yes" and Enter; "exit" at the end of a script is longer */
+
+enum input { INPUT_NONE, INPUT_ANSWER, INPUT_OTHER };
 
 /* A background job would be stopped if it read from the terminal or changed its settings. */
 static bool is_background(void)
@@ -22,20 +26,32 @@ static bool is_background(void)
     return foreground > 0 && foreground != getpgrp();
 }
 
-/* Consumes nothing. An incomplete line shows only while line editing is off. That switch would join
- * complete lines, so they are looked for first. */
-static bool has_input(void)
+/* Input cannot be put back, so only its length shows whether it is an answer. */
+static enum input measure_input(int answer_bytes_min)
 {
-    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    int bytes = 0;
+    if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) <= 0)
+        return INPUT_NONE;
+    (void)ioctl(STDIN_FILENO, FIONREAD, &bytes);
+    return bytes >= answer_bytes_min && bytes <= ANSWER_BYTES_MAX ? INPUT_ANSWER : INPUT_OTHER;
+}
+
+/* Consumes nothing. An incomplete line shows only while line editing is off. That switch would join
+ * complete lines, so they are looked for first. An empty one is no answer. */
+static enum input waiting_input(void)
+{
     struct termios settings;
-    if (poll(&input, 1, 0) > 0 || tcgetattr(STDIN_FILENO, &settings))
-        return true;
+    enum input input = measure_input(2);
+    if (input != INPUT_NONE)
+        return input;
+    if (tcgetattr(STDIN_FILENO, &settings))
+        return INPUT_OTHER;
     struct termios unedited = settings;
     unedited.c_lflag &= ~(tcflag_t)ICANON;
     (void)tcsetattr(STDIN_FILENO, TCSANOW, &unedited);
-    bool is_found = poll(&input, 1, 0) > 0;
+    input = measure_input(1);
     (void)tcsetattr(STDIN_FILENO, TCSANOW, &settings);
-    return is_found;
+    return input;
 }
 
 /* True if an answer can be read, even one without its Enter. The seconds are counted one by one, so
@@ -50,7 +66,7 @@ static bool wait_for_answer(bool is_asked, bool has_limit)
             return true;
         left -= has_limit && count == 0;
     }
-    return is_asked && !interrupt_requested && !is_background() && has_input();
+    return is_asked && !interrupt_requested && !is_background() && waiting_input() != INPUT_NONE;
 }
 
 static bool answer_is_yes(void)
@@ -62,8 +78,8 @@ static bool answer_is_yes(void)
     return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
 }
 
-/* Input that precedes the question is meant for its next reader. It cannot be put back, so no answer
- * can be read after it. */
+/* Longer input that precedes the question is meant for its next reader, so no answer can be read
+ * after it. */
 int question_ask(const struct invocation *invocation, bool *ret_is_confirmed)
 {
     *ret_is_confirmed = invocation->options->yes;
@@ -71,7 +87,9 @@ int question_ask(const struct invocation *invocation, bool *ret_is_confirmed)
         !isatty(STDERR_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp())
         return EXIT_CODE_OK;
     progress_end();
-    bool is_asked = !invocation->session->is_typed_ahead && !has_input();
+    enum input input = waiting_input();
+    bool is_asked =
+        input == INPUT_ANSWER || (input == INPUT_NONE && !invocation->session->is_typed_ahead);
     bool has_limit = !is_asked || !invocation->session->stdin_is_commands;
     if (has_limit)
         (void)fprintf(stderr, "%s this goes on in %d s.\n",

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 #include <time.h>
 
 #define OUTCOME_UNKNOWN "outcome unknown, it may or may not have been applied: "
@@ -59,48 +58,28 @@ static void append_member(const cJSON *member, struct buffer *into)
     cJSON_free(printed);
 }
 
-/* Cuts the last line, which begins at `begin`, if it wraps more often than `spare_rows`. Returns
- * the number of these rows that remain. */
-static unsigned fit_line(struct buffer *text, size_t begin, unsigned columns, unsigned spare_rows)
+static void append_members(cJSON *object, const char *const *last, struct buffer *into)
 {
-    for (;; spare_rows--) {
-        const char *row = (const char *)text->bytes + begin;
-        size_t left = text->length - 1 - begin, length = display_fit(row, left, columns);
-        if (length == left)
-            return spare_rows;
-        if (!spare_rows) {
-            text->length = begin + display_fit(row, left, columns - MIN(columns, 3));
-            buffer_printf(text, "...\n");
-            return 0;
-        }
-        begin += length;
+    struct buffer summary = {0};
+    cJSON *member;
+    for (; last && *last; last++) {
+        member = cJSON_DetachItemFromObjectCaseSensitive(object, *last);
+        if (member)
+            append_member(member, &summary);
+        cJSON_Delete(member);
     }
-}
-
-static void append_summary(const cJSON *object, const char *const *names, const char *more,
-                           struct buffer *into)
-{
-    struct display_size size = display_size();
-    unsigned rows = 3; /* the command, `more` and the prompt */
-    for (const char *const *name = names; *name; name++)
-        rows += cJSON_HasObjectItem(object, *name) ? 1 : 0;
-    unsigned spare_rows = size.rows - MIN(size.rows, rows);
-    for (size_t begin = 0; *names; names++, begin = into->length) {
-        if (!cJSON_HasObjectItem(object, *names))
-            continue;
-        append_member(cJSON_GetObjectItem(object, *names), into);
-        spare_rows = fit_line(into, begin, size.columns, spare_rows);
-    }
-    buffer_printf(into, "%s\n", more);
+    cJSON_ArrayForEach(member, object) append_member(member, into);
+    if (summary.length)
+        buffer_printf(into, "\n%.*s", (int)summary.length, (const char *)summary.bytes);
+    buffer_free(&summary);
 }
 
 int print_object(const struct invocation *invocation)
 {
-    return print_object_summary(invocation, NULL, NULL);
+    return print_object_summary(invocation, NULL);
 }
 
-int print_object_summary(const struct invocation *invocation, const char *const *names,
-                         const char *more)
+int print_object_summary(const struct invocation *invocation, const char *const *names)
 {
     const struct buffer *body = &invocation->session->client.answer.body;
     struct buffer text = {0};
@@ -110,11 +89,8 @@ int print_object_summary(const struct invocation *invocation, const char *const 
         exit_code = FAIL(invocation, EXIT_CODE_FAILURE, "the server's answer is not a JSON object");
     else if (invocation->options->json)
         buffer_append(&text, body->bytes, body->length);
-    else if (names && invocation->session->display.out_is_terminal)
-        append_summary(object, names, more, &text);
     else
-        for (const cJSON *member = object->child; member; member = member->next)
-            append_member(member, &text);
+        append_members(object, invocation->session->display.out_is_terminal ? names : NULL, &text);
     cJSON_Delete(object);
     return exit_code ? exit_code : print_result(invocation, &text);
 }

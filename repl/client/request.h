@@ -39,10 +39,8 @@ int print_part(const struct invocation *invocation, struct buffer *text);
 int print_ok(const struct invocation *invocation);
 /* The JSON object in the server's answer, one line for each member. */
 int print_object(const struct invocation *invocation);
-/* The same, but a terminal gets only these members, and the line `more`. Long values are cut, so
- * that the command and the next prompt also fit on the screen. NULL ends the names. */
-int print_object_summary(const struct invocation *invocation, const char *const *names,
-                         const char *more);
+/* The same, but a terminal gets these members last, so that they stay on the screen. NULL ends the names. */
+int print_object_summary(const struct invocation *invocation, const char *const *names);
 
 /* The revision in the server's answer, or "null". */
 const char *answer_revision(const struct invocation *invocation);

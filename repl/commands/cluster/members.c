@@ -17,10 +17,9 @@ int command_status(const struct invocation *invocation)
         "unavailable_reason", "conditions",    "backup_problem", "node_id", "state",
         "leader_id",          "leader_url",    "members",        "version", "keys",
         "file_bytes",         "applied_index", "undo_reach",     NULL};
-    const char *more = "(for all fields: \"status --json\", or \"conure-repl status | less\")";
     struct client_request request = {.method = "GET", .path = "/status"};
     int exit_code = request_run(invocation, &request);
-    return exit_code ? exit_code : print_object_summary(invocation, names, more);
+    return exit_code ? exit_code : print_object_summary(invocation, names);
 }
 
 /* ---- members ---- */

@@ -186,24 +186,21 @@ class Shell(unittest.TestCase):
             found = before, names(self.shell("status")), names(self.shown("status"))
             return "conditions" not in before and list(self.node.status()) == before and found
 
-        first = "node_id state leader_id leader_url members version keys file_bytes applied_index undo_reach".split()
+        last = "node_id state leader_id leader_url members version keys file_bytes applied_index undo_reach".split()
         fields, piped, shown = wait_for("the same fields twice", sample)
         self.assertEqual(piped, fields)
-        self.assertEqual(shown, [*first, "(for"])
-        self.assertRegex(self.screen("status"), r"(?s)node_id.*status --json.*status \| less")
+        self.assertEqual(shown, [*(name for name in fields if name not in last), "", *last])
         subprocess.run([f"{BUILD}/conure-launch", "stop", "storaged", f"--data-dir={self.node.data}"], check=True)
-        wait_for("the problem at the top", lambda: "conditions" in names(self.screen("status"))[:2])
+        wait_for("the problem in the summary", lambda: "conditions" in names(self.shown("status").split("\n\n")[1]))
 
-    def test_status_of_a_cluster_fits(self):
+    def test_summary_of_a_lost_quorum_fits(self):
         with Cluster(BUILD) as cluster:
-            for node in cluster.nodes:
-                self.assertRegex(self.screen(f"status --server {node.url}"), r"\nmembers +3\n")
             cluster.kill(1)
             cluster.kill(2)
-            line = f"status --server {cluster.nodes[0].url}"
-            for rows, reason in (24, r".{62,}[^.]"), (15, r".{58}\.\.\."):  # wrapped, and cut
-                pattern = rf"unavailable_reason {reason}\nconditions .*no_leader(?s:.*)status --json"
-                wait_for("the lost quorum", lambda: re.match(pattern, self.screen(line, rows=rows)))
+            pattern = r"\n\n(unavailable_reason .{62,}\nconditions .*no_leader(?s:.*))"
+            found = wait_for("the lost quorum",
+                             lambda: re.search(pattern, self.shown(f"status --server {cluster.nodes[0].url}")))
+        self.assertLess(sum(math.ceil(len(line) / 80) for line in found[1].splitlines()), 24)
 
     def test_help_fits(self):
         text, everything = self.screen("help"), self.shell("help")

@@ -165,10 +165,11 @@ class SmallHistory(undo.Case):
             "only command": ("exec " + command, "", "goes on in 30 s", (QUESTION, "")),
             "job": (f"set -m; {command} || exit", "", "goes on in 30 s", (QUESTION, "")),
             "fed to sh": ("sh", command + "\necho $((6 * 7))\nexit\n", "42", (PAUSE, "")),
-            "no": (read, "n\n", "0<n>", (PAUSE, "")),
+            "short line": (read, "exit\n", "0<exit>", (PAUSE, "")),
+            "empty line": (read, "\n", "0<>", (PAUSE, "")),
             "separate lines": (command + " && dd count=1 status=none | tr a-z A-Z && read -r line", "one\ntwo\n",
                                "ONE", (PAUSE, "")),
-            "incomplete line": (read, "ab", "0<abc>", (PAUSE, "c\n")),
+            "incomplete line": (read, "abcde", "0<abcdef>", (PAUSE, "f\n")),
             "end of input": (read, "\x04", "1<>", (PAUSE, "")),
             "fed to the prompt": ("conure-repl", "{}\nhelp exit\nexit\n", "leave the shell", (PAUSE, "")),
             "last line at the prompt": ("conure-repl", "{}\n", "", (PAUSE, "exit\n")),
@@ -188,12 +189,23 @@ class SmallHistory(undo.Case):
                 done.result()
                 self.assertNotIn(b"%02d/k" % number, self.records())
 
+    def test_answer_that_was_typed_ahead(self):
+        revert = f"revert {self.prefix} --glob --at {self.fill()}"
+        with self.unchanged():
+            for answer in "n\n", "no\n", "N\r\n", "n", "n\n\x04":
+                self.assertEqual(self.on_terminal(f"conure-repl {revert}", (QUESTION, ""), ahead=answer)[0], 1)
+            output = self.on_terminal("conure-repl", (QUESTION, "\nexit\n"), ahead=revert + "\nn\n")[1]
+            self.assertIn("nothing was changed", output)
+        self.assertEqual(self.on_terminal(f"conure-repl {revert}", (QUESTION, ""), ahead="yes\n")[0], 0)
+        self.assertEqual(self.records(), {})
+
     def test_refusal_with_other_input(self):
         self.fill()
         delete = f"delete {self.prefix} --prefix"
         with self.unchanged():
-            self.assertEqual(self.on_terminal(f"exec conure-repl {delete}", (PAUSE, "\x03"), ahead="y\n")[0], -2)
-            self.on_terminal("conure-repl", (PAUSE, "\x03"), ("nothing was changed", "exit\n"), ahead=delete + "\ny\n")
+            self.assertEqual(self.on_terminal(f"exec conure-repl {delete}", (PAUSE, "\x03"), ahead="next\n")[0], -2)
+            self.on_terminal("conure-repl", (PAUSE, "\x03"), ("nothing was changed", "exit\n"),
+                             ahead=delete + "\nhelp\n")
             for answer in "n", "n" * 3000:
                 output = self.on_terminal(f'conure-repl {delete}; echo "$?<$(head -1)>"',
                                           (QUESTION, answer + "\nnext\n"))[1]

@@ -16,7 +16,7 @@ TEMPLATE = """# Shell reference
 
 `conure-repl COMMAND` runs one command. Without a command, the shell is interactive on a terminal, where Tab completes
 and lists commands, options and keys. Otherwise it runs a script from standard input, with one command in each line.
-On a terminal, `help` and `status` show a summary of one screen; `help commands` and `status --json` show everything.
+On a terminal, `status` ends with a summary, and `help` fits on one screen; `help commands` shows everything.
 [The tour](tour.md) has examples, and [`man conure-repl`](../man/conure-repl.1) has the detailed rules of each command.
 
 {index}
