@@ -32,6 +32,7 @@ groups:
           runbook: deploy/docs/quorum-loss.md
 
       # Followers with a full disk still append to their logs, so one voter with space keeps the cluster writable.
+      # When a quorum has also used up its logs, ConureRequestsFail fires.
       - alert: ConureDiskFull
         expr: >
           conure_store_healthy == 0
@@ -45,16 +46,21 @@ groups:
 
       # `for` is longer than the range, so one burst of errors, as in a failover, does not suffice.
       # A call that is sent away usually succeeds at another node, unless nearly all are.
+      # Writes also count by themselves, because reads may outnumber them. The last term is for rare writes.
       - alert: ConureRequestsFail
         expr: >
           sum by (job, api) (rate(conure_client_requests_total{outcome="failed"}[2m]))
           / sum by (job, api) (rate(conure_client_requests_total{outcome!="sent_away"}[2m])) > 0.05
           or sum by (job, api) (rate(conure_client_requests_total{outcome="sent_away"}[2m]))
           / sum by (job, api) (rate(conure_client_requests_total[2m])) > 0.9
+          or sum by (job, api) (rate(conure_client_writes_total{outcome="failed"}[2m]))
+          / sum by (job, api) (rate(conure_client_writes_total[2m])) > 0.05
+          or (sum by (job, api) (increase(conure_client_writes_total{outcome="failed"}[15m])) > 1.5)
+          / sum by (job, api) (increase(conure_client_writes_total[15m])) >= 1
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the requests to the {{ $labels.api }} API of {{ $labels.job }} fail'
+          summary: '{{ $value | humanizePercentage }} of the writes, or of all requests, to the {{ $labels.api }} API of {{ $labels.job }} fail'
           section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 

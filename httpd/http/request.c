@@ -642,9 +642,14 @@ void request_end(struct request *request)
     }
     if (request->counts) {
         request->counts->ended[request->grpc_code]++;
-        server->share->figures.outcomes[request_outcome(request)]++;
+        enum request_outcome outcome = request_outcome(request);
+        server->share->figures.outcomes[outcome]++;
+        if (request->is_write ||
+            request->limit == OVERRUN_REQUEST_MEMORY) /* no room for its body */
+            server->share->figures.write_outcomes[outcome]++;
     }
     request->counts = NULL;
+    request->is_write = false;
     busy_request_end(&request->busy);
     request_stop_waiting(request);
     reply_free(&request->answer);

@@ -29,7 +29,7 @@ struct route;
 struct share_figures {
     /* Counters. They continue when the process is replaced. */
     struct metrics metrics;
-    uint64_t outcomes[OUTCOME_NONE + 1];
+    uint64_t outcomes[OUTCOME_NONE + 1], write_outcomes[OUTCOME_NONE + 1];
     uint64_t backend_calls[SHARE_CALLS_MAX];
     uint64_t watch_events;
     uint64_t overruns[OVERRUNS_COUNT];

@@ -404,22 +404,30 @@ static void put_overruns(struct buffer *into, const struct share_figures *total)
                       (unsigned long long)total->overruns[limit]);
 }
 
-static void put_outcomes(struct buffer *into, const struct totals *totals)
+static void put_outcomes(struct buffer *into, const struct totals *totals, bool of_writes,
+                         const char *name, const char *help)
 {
     static const char *const apis[SHARE_KINDS] = {[SHARE_HTTPD] = "http", [SHARE_ETCDD] = "etcd"};
     static const char *const names[OUTCOMES_COUNT] = {"served", "failed", "sent_away"};
-    put_head(into, "conure_client_requests_total",
-             "Requests for keys, leases and locks, by whether the node has served or failed them.");
-    for (unsigned kind = 0; kind < SHARE_KINDS; kind++)
-        for (enum request_outcome outcome = 0; outcome < OUTCOMES_COUNT; outcome++)
-            buffer_printf(into, "conure_client_requests_total{api=\"%s\",outcome=\"%s\"} %llu\n",
-                          apis[kind], names[outcome],
-                          (unsigned long long)totals->kinds[kind].outcomes[outcome]);
+    /* A call is sent away before it is known as a write. */
+    enum request_outcome last = of_writes ? OUTCOME_FAILED : OUTCOME_SENT_AWAY;
+    put_head(into, name, help);
+    for (unsigned kind = 0; kind < SHARE_KINDS; kind++) {
+        const uint64_t *counts =
+            of_writes ? totals->kinds[kind].write_outcomes : totals->kinds[kind].outcomes;
+        for (enum request_outcome outcome = 0; outcome <= last; outcome++)
+            buffer_printf(into, "%s{api=\"%s\",outcome=\"%s\"} %llu\n", name, apis[kind],
+                          names[outcome], (unsigned long long)counts[outcome]);
+    }
 }
 
 static void put_clients(struct buffer *into, const struct totals *totals)
 {
-    put_outcomes(into, totals);
+    put_outcomes(
+        into, totals, false, "conure_client_requests_total",
+        "Requests for keys, leases and locks, by whether the node has served or failed them.");
+    put_outcomes(into, totals, true, "conure_client_writes_total",
+                 "The writes among the requests for keys, leases and locks, without renewals.");
     put_head(into, "conure_http_requests_total", "Requests that were answered.");
     put_routes(into, totals, put_answers);
     buffer_printf(into, "# HELP conure_http_request_duration_seconds "

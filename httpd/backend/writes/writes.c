@@ -486,6 +486,7 @@ static void release(struct writes *writes, struct request *request)
 void writes_add(struct writes *writes, struct request *request)
 {
     struct problem problem;
+    request->is_write = true;
     request->busy.load.writes |= !request->busy.has_key; /* of a lease, for example */
     if (!write_has_valid_key(request)) {
         problem_set(&problem, HTTP_BAD_REQUEST, "Idempotency-Key must have 1 to %u bytes",

@@ -8,6 +8,7 @@ promtool is on the PATH, it also checks that page, parses the queries of the das
 series. situations.py does that with real faults.
 """
 
+import contextlib
 import json
 import os
 import re
@@ -17,6 +18,7 @@ import sys
 import tempfile
 
 from prometheus import dashboard_queries
+from support.lib.http_client import request
 from support.lib.node import Node
 from support.lib.pki import self_signed
 
@@ -39,6 +41,7 @@ GROWS = f"0+9x{NOW}"
 VOTERS = {'raft_members{1,suffrage="voter"}': 3, "up{1}": 1, "up{2}": 1, "up{3}": 1}
 SERVED, FAILED, SENT_AWAY = ('client_requests_total{1,api="etcd",outcome="%s"}' % outcome
                              for outcome in ("served", "failed", "sent_away"))
+SERVED_WRITES, FAILED_WRITES = (name.replace("requests", "writes") for name in (SERVED, FAILED))
 
 
 def slow(name, labels=""):
@@ -71,6 +74,10 @@ CASES = [
     ("", {SENT_AWAY: GROWS, SERVED: GROWS, FAILED: 0}),
     ("RequestsFail", {SENT_AWAY: GROWS, SERVED: 0, FAILED: 0}),
     *[("", {FAILED: burst(seconds), SERVED: GROWS}) for seconds in (60, 105, 195)],
+    ("RequestsFail", {FAILED: GROWS, SERVED: f"0+9000x{NOW}", FAILED_WRITES: GROWS, SERVED_WRITES: GROWS}),
+    ("RequestsFail", {FAILED_WRITES: "0x15 1x19 2x19 3x19", SERVED_WRITES: 7}),
+    ("", {FAILED_WRITES: since(300, 0, 1), SERVED_WRITES: 7}),
+    *[("", {FAILED_WRITES: burst(seconds), SERVED_WRITES: GROWS}) for seconds in (60, 105, 195)],
     ("RequestsSlow", slow("http_request", 'path="/kv/{key}",')),
     ("RequestsSlow", slow("http_request", 'path="/etcdserverpb.KV/Txn",')),
     ("", slow("http_request", 'path="/v3lockpb.Lock/Lock",')),
@@ -101,6 +108,20 @@ def metrics_of_a_node(build):
                 text = node.ask("GET", "/metrics")
                 return all(f"conure_{part}_" in text for part in ("store", "raft", "backup")) and text
             return node.wait_until("all metrics", complete_page)
+
+
+def check_writes_are_counted(build):
+    with Node(build) as node:
+        def send_to_both_apis():
+            for address, line in ((node.http, "PUT /kv/k"), (node.http, "GET /kv/k"), (node.etcd, "POST /v3/kv/put"),
+                                  (node.etcd, "POST /v3/kv/range")):
+                with contextlib.suppress(ConnectionError):
+                    request(address, line, body=None if "GET" in line else '{"key": "aw=="}')
+        send_to_both_apis()
+        subprocess.run([f"{build}/conure-launch", "stop", "raftd", f"--data-dir={node.data}"], check=True)
+        send_to_both_apis()
+        node.wait_until("one write for each API and outcome",
+                        lambda: re.findall(r"writes_total{api.* (.*)", node.ask("GET", "/metrics")) == ["1"] * 4)
 
 
 def check_names(rules, dashboard, operating, metrics):
@@ -167,6 +188,7 @@ def main():
     monitoring = f"{root}/deploy/monitoring"
     rules, dashboard, operating = (open(f"{root}/deploy/{path}").read() for path in (
         "monitoring/alerts.yml", "monitoring/dashboard.json", "OPERATING.md"))
+    check_writes_are_counted(build)
     page = metrics_of_a_node(build)
     findings = check_names(rules, dashboard, operating, set(re.findall(r"^# HELP (\w+)", page, re.M)))
     print("\n".join(findings) or "All metrics and sections exist.")
