@@ -645,7 +645,7 @@ void request_end(struct request *request)
         enum request_outcome outcome = request_outcome(request);
         server->share->figures.outcomes[outcome]++;
         if (request->is_write ||
-            request->limit == OVERRUN_REQUEST_MEMORY) /* no room for its body */
+            request->limit == OVERRUN_REQUEST_MEMORY) /* no memory for its body */
             server->share->figures.write_outcomes[outcome]++;
     }
     request->counts = NULL;

@@ -7,7 +7,7 @@
 #include "proto/message.h"
 #include "proto/raft/apply.h"
 #include "raftd/replication/backlog.h"
-#include "raftd/replication/result_room.h"
+#include "raftd/replication/result_space.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -37,7 +37,7 @@ struct proposals {
     uint64_t answered_index; /* as storaged reported it last */
     uint16_t store_health;
     struct backlog backlog;
-    struct result_room room;
+    struct result_space result_space;
 };
 
 struct proposals *proposals_new(struct consensus *consensus)
@@ -126,8 +126,8 @@ static uint16_t growth_status(const struct proposals *proposals, size_t body_byt
 static bool fits_reserve(struct proposals *proposals, struct bytes command)
 {
     return proposals->store_health != PROTO_STATUS_NO_SPACE ||
-           result_room_admit(&proposals->room, command,
-                             consensus_raft(proposals->consensus)->terms.last_index);
+           result_space_admit(&proposals->result_space, command,
+                              consensus_raft(proposals->consensus)->terms.last_index);
 }
 
 /* ---- proposing ---- */
@@ -313,12 +313,12 @@ void proposals_on_store_health(struct proposals *proposals, uint16_t health)
 {
     proposals->store_health = health;
     if (health != PROTO_STATUS_NO_SPACE || !consensus_is_leader(proposals->consensus))
-        proposals->room = (struct result_room){0};
+        proposals->result_space = (struct result_space){0};
 }
 
 void proposals_on_store_status(struct proposals *proposals, const struct store_status *status)
 {
-    result_room_on_status(&proposals->room, status);
+    result_space_on_status(&proposals->result_space, status);
 }
 
 /* Another leader has replaced the entries on this node, but a later leader may still have them. So

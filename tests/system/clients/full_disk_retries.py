@@ -14,8 +14,8 @@ from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 from system.clients.large_deletes import SmallDisk, count, delete_in_shell, fill, meanwhile, names
 
-ROOM_BYTES, KEY_BYTES = 4 << 20, 255  # at most; ONCE_KEY_BYTES_MAX
-RESULTS_MAX = ROOM_BYTES // (2 * KEY_BYTES)  # the key is stored twice
+SPACE_BYTES, KEY_BYTES = 4 << 20, 255  # at most; ONCE_KEY_BYTES_MAX
+RESULTS_MAX = SPACE_BYTES // (2 * KEY_BYTES)  # the key is stored twice
 CLIENTS = 8
 
 
@@ -74,7 +74,7 @@ class Retries(SmallDisk):
         self.assertIn(self.delete_until_refused(["missing"] * RESULTS_MAX), range(100, RESULTS_MAX))
         self.assertEqual(self.send(f"DELETE /kv/{keys[0]}")[0], 200)
         self.assertEqual(delete_in_shell(self.node), len(keys) - 1)
-        wait_for("room for a result", lambda: self.send("DELETE /kv/missing", "later")[0] == 200)
+        wait_for("space for a result", lambda: self.send("DELETE /kv/missing", "later")[0] == 200)
         index = self.node.status()["applied_index"]
         wait_for("a checkpoint", lambda: self.node.status()["durable_index"] >= index)
         self.assertNotIn("checkpoint_failed", self.node.output())
