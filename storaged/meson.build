@@ -90,6 +90,7 @@ storaged_sources = files(
   'store/fetcher.c',
   'store/growth.c',
   'store/lease_access.c',
+  'store/lease_deadlines.c',
   'store/lease_verdicts.c',
   'store/leases.c',
   'store/lineage.c',
