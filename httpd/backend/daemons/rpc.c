@@ -42,9 +42,9 @@ static const struct rpc_row rows[] = {
     {RAFTD(MEMBER_EDIT, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
     {RAFTD(RESET_CLOCK, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true, .is_status = true},
-    {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true},
-    {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES},
-    {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true},
+    {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true, .needs_store = true},
+    {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .needs_store = true},
+    {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true, .needs_store = true},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {RAFTD(SCRUB, SCRUB_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
@@ -191,6 +191,8 @@ static bool needs_pulse(const struct rpc_row *row)
 
 static bool is_up(const struct front *front, const struct rpc_row *row)
 {
+    if (row->needs_store && outage_action(front, OUTAGE_WRITE) == OUTAGE_REFUSE)
+        return false;
     return needs_pulse(row) ? upstream_is_up(front, row->peer)
                             : upstream_is_connected(front, row->peer);
 }

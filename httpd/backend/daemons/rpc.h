@@ -83,6 +83,7 @@ struct rpc_row {
     bool changes;       /* without a reply, it is unknown what was done */
     bool is_poll;       /* a long poll */
     bool is_status;     /* raftd reports on itself, so the call waits for no restart */
+    bool needs_store;   /* the leader passes it on to its storaged, and would wait for that */
     bool is_idempotent; /* and so short that the call keeps its body */
     unsigned pace_ms;   /* while writes wait for their results, only one is sent in this time */
     unsigned busy_ms;   /* if the reply begins with BUSY, the call is sent again after this time */

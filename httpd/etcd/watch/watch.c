@@ -1,6 +1,7 @@
 #include "httpd/etcd/watch/watch.h"
 
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/writes/writes.h"
@@ -13,6 +14,8 @@
 
 /* When storaged does not answer, it is asked again after this time. */
 #define REVISION_PAUSE_MS 20u
+/* Clients repeat a refused watch without a pause, so the refusal is delayed. */
+#define REFUSAL_PAUSE_MS 500u
 
 static struct watch_stream *stream_of(struct duplex *duplex)
 {
@@ -21,8 +24,22 @@ static struct watch_stream *stream_of(struct duplex *duplex)
 
 /* ---- the current revision ---- */
 
+/* A stream that has watches stays until liveness.h ends it. */
+static bool must_refuse(const struct watch_stream *stream)
+{
+    return TAILQ_EMPTY(&stream->watches) &&
+           outage_action(stream->duplex.front, OUTAGE_LOCAL_READ) == OUTAGE_REFUSE;
+}
+
 static void wake(void *context)
 {
+    duplex_wake(context);
+}
+
+static void refuse_or_wake(void *context)
+{
+    if (must_refuse(context))
+        duplex_end(context, &etcd_stopped);
     duplex_wake(context);
 }
 
@@ -38,8 +55,10 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     if (status || watch_ok_decode(body, &head, &list) || head.applied < stream->revision_min ||
         availability_may_be_joining(front) ||
         conditions_with(front->availability.conditions, NO_DATA)) {
-        loop_timer_set(front->loop, &stream->retry_timer,
-                       loop_now_ms(front->loop) + REVISION_PAUSE_MS, wake, stream);
+        bool is_refused = must_refuse(stream);
+        uint64_t pause_ms = is_refused ? REFUSAL_PAUSE_MS : REVISION_PAUSE_MS;
+        loop_timer_set(front->loop, &stream->retry_timer, loop_now_ms(front->loop) + pause_ms,
+                       is_refused ? refuse_or_wake : wake, stream);
         return;
     }
     stream->revision = head.applied;

@@ -18,10 +18,10 @@ from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 from system.operation.planned_restart import BUILD, DAEMONS, PATIENT_READS, Channel, Gate, Load, Refused, launch
 
-SERVED, WAITS, REFUSED = "served", "waits", "refused"
-KINDS = "write", "renewal", "read", "list", "stale read", "watch"
+SERVED, WAITS, REFUSED, REFUSED_LATE = "served", "waits", "refused", "refused late"
+KINDS = "write", "renewal", "lease", "read", "list", "stale read", "watch"
 # A request that does not need the daemon is served.
-NEEDS = {"raftd": [(port, kind) for port in ("http", "etcd") for kind in KINDS[:4]],
+NEEDS = {"raftd": [(port, kind) for port in ("http", "etcd") for kind in KINDS[:5]],
          "storaged": [(port, kind) for port in ("http", "etcd") for kind in KINDS],
          "httpd": [("http", kind) for kind in KINDS],
          "etcdd": [("etcd", kind) for kind in KINDS]}
@@ -34,6 +34,7 @@ STABLE_S = 3  # TIMEOUTS_STABLE_MS
 class Outages(Gate):
     gated = DAEMONS
     flags = ()
+    maxDiff = None
 
     def start(self, programs):
         self.node = Node(BUILD, PATIENT_READS, *self.flags, http_processes=1, etcd_processes=1)
@@ -45,41 +46,45 @@ class Outages(Gate):
         load = Load(self.node)
         load.grpc = Channel(self.node.etcd)
         self.addCleanup(load.grpc.channel.close)
-        names = {"http": ["put", f"POST /leases/{load.lease}", "GET /kv/fixed", "GET /kv?prefix=fix",
-                          "GET /kv/fixed?stale=true", "watch"],
-                 "etcd": ["grpc put", "grpc renewal", "grpc get", "grpc range", "grpc stale get", "grpc watch"]}
+        names = {"http": ["put", f"POST /leases/{load.lease}", f"GET /leases/{load.lease}", "GET /kv/fixed",
+                          "GET /kv?prefix=fix", "GET /kv/fixed?stale=true", "watch"],
+                 "etcd": [f"grpc {name}" for name in ("put", "renewal", "lease", "get", "range", "stale get", "watch")]}
         sends = load.http_kinds() | load.grpc_kinds()
         return {(port, kind): sends[name] for port in names for kind, name in zip(KINDS, names[port])}
 
     @staticmethod
     def outcome(send):
-        """A refusal is repeated, because a busy machine may delay one."""
-        for attempt in range(3):
-            began = time.monotonic()
-            try:
-                send()
-                return "served after a failure" if attempt else SERVED
-            except (Refused, grpc.RpcError, OSError, http.client.HTTPException) as error:
-                code = error.code().name if isinstance(error, grpc.RpcError) else error.args[0]
-                if code not in (503, "UNAVAILABLE"):
-                    return repr(error)
-            if time.monotonic() < began + QUICK_S:
-                return REFUSED
-        return "refused late"
+        began = time.monotonic()
+        try:
+            send()
+            return SERVED
+        except (Refused, grpc.RpcError, OSError, http.client.HTTPException) as error:
+            code = error.code().name if isinstance(error, grpc.RpcError) else error.args[0]
+            if code not in (503, "UNAVAILABLE"):
+                return repr(error)
+        return REFUSED if time.monotonic() < began + QUICK_S else REFUSED_LATE
+
+    def outcomes(self, outage, requests, expected):
+        with outage:
+            futures = {each: self.pool.submit(self.outcome, send) for each, send in requests.items()}
+            concurrent.futures.wait([futures[each] for each in futures if expected[each] != WAITS], PATIENCE_S)
+            _, waiting = concurrent.futures.wait(futures.values(), 0.3)  # the length of the fault
+        found = {each: WAITS if future in waiting and future.result() == SERVED else future.result()
+                 for each, future in futures.items()}
+        self.node.wait_until_ready()
+        return found
 
     def check(self, name, outage):
+        """A busy machine may delay a refusal. Then the whole outage is repeated, because later refusals are quicker."""
         for daemon in DAEMONS:
-            requests = self.requests()
             expected = {each: EXCEPTIONS.get((daemon, name, each[1]), ACTIONS[name]) if each in NEEDS[daemon]
-                        else SERVED for each in requests}
+                        else SERVED for each in self.requests()}
             with self.subTest(daemon):
-                with outage(daemon):
-                    futures = {each: self.pool.submit(self.outcome, send) for each, send in requests.items()}
-                    concurrent.futures.wait([futures[each] for each in futures if expected[each] != WAITS], PATIENCE_S)
-                    _, waiting = concurrent.futures.wait(futures.values(), 0.3)  # the length of the fault
-                self.assertEqual({each: WAITS if future in waiting and future.result() == SERVED else future.result()
-                                  for each, future in futures.items()}, expected)
-            self.node.wait_until_ready()
+                for _ in range(3):
+                    found = self.outcomes(outage(daemon), self.requests(), expected)
+                    if {found[each] for each in found if found[each] != expected[each]} != {REFUSED_LATE}:
+                        break
+                self.assertEqual(found, expected)
 
     def kill(self, daemon):
         pid = self.node.pid(daemon)
@@ -139,7 +144,7 @@ class DefaultGrace(Outages):
             self.broken.touch()
             self.kill(daemon)
             for port in {port for port, _ in NEEDS[daemon]}:
-                self.assertEqual(self.outcome(requests[port, "read"]), REFUSED)  # the first attempt may wait
+                self.assertIn(self.outcome(requests[port, "read"]), (REFUSED, REFUSED_LATE))  # the grace period
             yield
             self.broken.unlink()
             self.assertEqual(launch(self.node, "start", daemon).wait(), 0)
