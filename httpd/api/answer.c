@@ -48,6 +48,10 @@ static const struct {
      OVERRUN_QUOTA},
 };
 
+static const char no_space_for_result[] =
+    "the disk is full; nothing was changed. Reads still work, and so do larger deletes, such as "
+    "that of a prefix, and deletes without an Idempotency-Key";
+
 _Static_assert(LIMIT_LEASES_MAX == 10000000, "the text names the limit");
 
 static void set_leader(struct problem *problem, const struct leader_hint *hint)
@@ -165,6 +169,9 @@ void answer_status(struct request *request, unsigned status, const struct leader
                     "changed");
     else
         answer_set_problem(request->front, status, hint, &problem);
+    if (status == PROTO_STATUS_NO_SPACE && request->head.idempotency_key && request->write &&
+        request->write->may_use_reserve)
+        snprintf(problem.detail, sizeof(problem.detail), "%s", no_space_for_result);
     request_answer_problem(request, &problem);
 }
 

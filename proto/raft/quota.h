@@ -2,7 +2,10 @@
  * log, so it is no part of the replicated state, and a refused write costs no disk space.
  *
  * raftd does not know what a command does. While the quota may be reached, it shows each batch to its
- * storaged in QUOTA_CHECK. Otherwise, the quota costs no message. */
+ * storaged in QUOTA_CHECK. Otherwise, the quota costs no message.
+ *
+ * It does the same on a full disk that has no space for further results of deletes, to find the deletes
+ * that free more than their results take. */
 #pragma once
 
 #include "proto/raft/propose.h"
@@ -19,7 +22,8 @@ struct quota_check {
 LIST_FORMAT(quota_check, quota_check, propose_record)
 
 struct quota_checked {
-    /* For each command: OK, OVER_QUOTA, or BUSY while the size is not known. */
+    /* For each command: OK, OVER_QUOTA, or BUSY while the size is not known. On a full disk, BUSY also
+     * means that its result would let the store grow. */
     const uint8_t *verdicts;
     size_t verdicts_bytes;
 };

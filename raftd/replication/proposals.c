@@ -123,10 +123,10 @@ static uint16_t growth_status(const struct proposals *proposals, size_t body_byt
                                                                 : PROTO_STATUS_NO_SPACE;
 }
 
-static bool fits_reserve(struct proposals *proposals, struct bytes command)
+static bool fits_reserve(struct proposals *proposals, struct bytes command, bool is_checked)
 {
     return proposals->store_health != PROTO_STATUS_NO_SPACE ||
-           result_space_admit(&proposals->result_space, command,
+           result_space_admit(&proposals->result_space, command, is_checked,
                               consensus_raft(proposals->consensus)->terms.last_index);
 }
 
@@ -159,9 +159,9 @@ static struct proposal *proposal_new(struct proposals *proposals, const struct b
     for (uint32_t i = 0; propose_next(&list, &record); i++) {
         struct bytes command = {record.command, record.command_bytes};
         if (verdicts && verdicts[i] != PROTO_STATUS_OK)
-            proposal->refusals[i] = verdicts[i];
+            proposal->refusals[i] = growth == PROTO_STATUS_NO_SPACE ? (uint8_t)growth : verdicts[i];
         else if (growth != PROTO_STATUS_OK &&
-                 !(record.may_use_reserve && fits_reserve(proposals, command)))
+                 !(record.may_use_reserve && fits_reserve(proposals, command, verdicts != NULL)))
             proposal->refusals[i] = (uint8_t)growth;
         else if (is_leader && !backlog_admit(&proposals->backlog, &batch, command))
             proposal->refusals[i] = PROTO_STATUS_BUSY;
@@ -319,6 +319,11 @@ void proposals_on_store_health(struct proposals *proposals, uint16_t health)
 void proposals_on_store_status(struct proposals *proposals, const struct store_status *status)
 {
     result_space_on_status(&proposals->result_space, status);
+}
+
+bool proposals_lack_result_space(const struct proposals *proposals)
+{
+    return result_space_is_used_up(&proposals->result_space);
 }
 
 /* Another leader has replaced the entries on this node, but a later leader may still have them. So

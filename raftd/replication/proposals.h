@@ -44,4 +44,5 @@ void proposals_on_truncated(struct proposals *proposals, uint64_t index);
 void proposals_on_store_health(struct proposals *proposals, uint16_t health);
 /* A leader with a full disk needs this after each batch (result_space.h). */
 void proposals_on_store_status(struct proposals *proposals, const struct store_status *status);
+bool proposals_lack_result_space(const struct proposals *proposals);
 bool proposals_is_empty(const struct proposals *proposals);

@@ -5,19 +5,27 @@
 
 #include <sys/param.h>
 
-bool result_space_admit(struct result_space *space, struct bytes command, uint64_t last_index)
+static uint64_t limit_of(const struct result_space *space)
 {
-    struct envelope envelope;
-    if (command_operation_of(envelope_decode(command, &envelope)) != COMMAND_ONCE)
+    return MAX(MIN(space->free_bytes, LIMIT_DISK_RESERVE_BYTES) / RESULT_SPACE_SHARE,
+               RESULT_SPACE_BYTES_MIN);
+}
+
+bool result_space_is_used_up(const struct result_space *space)
+{
+    return space->grown_bytes >= limit_of(space);
+}
+
+bool result_space_admit(struct result_space *space, struct bytes command, bool is_checked,
+                        uint64_t last_index)
+{
+    if (command_operation_of(envelope_decode(command, &(struct envelope){0})) != COMMAND_ONCE)
         return true;
     if (!space->since_index)
         *space = (struct result_space){
             .since_index = last_index, .lowest_bytes = UINT64_MAX, .free_bytes = UINT64_MAX};
-    uint64_t bytes = MAX(MIN(space->free_bytes, LIMIT_DISK_RESERVE_BYTES) / RESULT_SPACE_SHARE,
-                         RESULT_SPACE_BYTES_MIN);
-    if (envelope.work_limit) /* it may delete many keys, so other clients must not keep it out */
-        bytes += bytes / 2;
-    if (space->grown_bytes >= bytes)
+    /* storaged only predicts what a delete frees, so these have a limit, too. */
+    if (space->grown_bytes >= limit_of(space) * (is_checked ? 2 : 1))
         return false;
     space->grown_bytes += RESULT_SPACE_ESTIMATE_BYTES;
     return true;

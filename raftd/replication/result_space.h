@@ -2,7 +2,8 @@
  * (proto/commands/once.h). Without its result, a retried delete would be applied again.
  *
  * Most deletes free more than their results take, so the leader limits only the growth of the store.
- * Beyond that, it refuses such deletes until keys are deleted or results expire. */
+ * Beyond that, it accepts only the deletes that storaged has found to be large (proto/raft/quota.h), until
+ * the store has shrunk or results expire. So no client can keep another from freeing the disk. */
 #pragma once
 
 #include "common/limits.h"
@@ -21,6 +22,9 @@ struct result_space {
     uint64_t free_bytes;                /* as it would be without the growth */
 };
 
-/* Whether a command that may use the reserve is accepted. It would follow the entry `last_index`. */
-bool result_space_admit(struct result_space *space, struct bytes command, uint64_t last_index);
+bool result_space_is_used_up(const struct result_space *space);
+/* Whether a command that may use the reserve is accepted. It would follow the entry `last_index`.
+ * `is_checked`: storaged has allowed it. */
+bool result_space_admit(struct result_space *space, struct bytes command, bool is_checked,
+                        uint64_t last_index);
 void result_space_on_status(struct result_space *space, const struct store_status *status);

@@ -49,11 +49,13 @@ void quota_checks_free(struct quota_checks *checks)
     free(checks);
 }
 
-/* In all other cases, no put would be accepted anyway. */
+/* A full disk accepts no put anyway. */
 static bool must_check(const struct writes *writes)
 {
-    return feed_needs_quota_checks(writes->feed) && consensus_is_leader(writes->consensus) &&
-           writes_are_accepted(writes) && feed_health(writes->feed) != PROTO_STATUS_NO_SPACE;
+    bool is_at_limit = feed_health(writes->feed) == PROTO_STATUS_NO_SPACE
+                           ? proposals_lack_result_space(writes->proposals)
+                           : feed_needs_quota_checks(writes->feed);
+    return is_at_limit && consensus_is_leader(writes->consensus) && writes_are_accepted(writes);
 }
 
 bool quota_checks_take(struct quota_checks *checks, const struct request *request)

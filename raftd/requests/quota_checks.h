@@ -1,5 +1,6 @@
-/* While the quota may be reached, batches of commands wait here for the verdicts of storaged
- * (proto/raft/quota.h). They are checked one at a time in the order of their arrival, so a client whose
+/* While the quota may be reached, or a full disk has no space for results, batches of commands wait here
+ * for the verdicts of storaged (proto/raft/quota.h).
+ * They are checked one at a time in the order of their arrival, so a client whose
  * writes are refused cannot starve the others. */
 #pragma once
 

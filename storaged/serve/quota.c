@@ -117,6 +117,13 @@ static uint8_t verdict_of(const struct quota *quota, struct bytes command)
     return used >= quota->bytes ? PROTO_STATUS_OVER_QUOTA : PROTO_STATUS_BUSY;
 }
 
+static uint8_t verdict_on_full_disk(const struct quota *quota, struct bytes command)
+{
+    struct pager_task task = pager_begin_task(store_pager(quota->store));
+    bool is_unpaid = growth_has_unpaid_result(quota->store, command);
+    return pager_end_task(task, 0) || is_unpaid ? PROTO_STATUS_BUSY : PROTO_STATUS_OK;
+}
+
 /* Returns the number of commands. */
 static size_t judge(const struct quota *quota, struct wire_reader body,
                     uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX])
@@ -125,10 +132,16 @@ static size_t judge(const struct quota *quota, struct wire_reader body,
     uint64_t kept = pager_verified_pages(pager);
     struct message_list list;
     struct propose_record record;
+    struct applied_head state;
     size_t count = 0;
+    store_fill_applied(quota->store, &state);
     (void)quota_check_decode(&body, &(struct quota_check){0}, &list);
     while (quota_check_next(&list, &record)) {
-        verdicts[count++] = verdict_of(quota, (struct bytes){record.command, record.command_bytes});
+        struct bytes command = {record.command, record.command_bytes};
+        uint8_t verdict = verdict_of(quota, command);
+        if (verdict == PROTO_STATUS_OK && state.health == PROTO_STATUS_NO_SPACE)
+            verdict = verdict_on_full_disk(quota, command);
+        verdicts[count++] = verdict;
         pager_trim_verified(pager, kept);
     }
     return count;

@@ -170,9 +170,18 @@ static void measure_put(struct store *store, const struct command *put, struct g
     growth_add_put(store, (struct bytes){put->key, put->key_bytes}, put->value_bytes, growth);
 }
 
+static void measure_delete(struct store *store, const struct command *delete, struct growth *growth)
+{
+    struct bytes key = {delete->key, delete->key_bytes};
+    struct tree_record old;
+    if (growth->unfreed_bytes && !store_peek(store, key, &old) &&
+        condition_holds(delete, true, old.revision))
+        growth_add_delete(store, key, growth);
+}
+
 COMMAND_HANDLER(PUT, command, command_decode, apply_key, scout_key_of, measure_put);
 COMMAND_HANDLER(PUT_WITH_LEASE, command, command_decode, apply_key, scout_key_of, measure_put);
-COMMAND_HANDLER(DELETE, command, command_decode, apply_key, scout_key_of, PUTS_NO_KEY);
+COMMAND_HANDLER(DELETE, command, command_decode, apply_key, scout_key_of, measure_delete);
 
 /* ---- commands ---- */
 

@@ -55,7 +55,8 @@ typedef int apply_fn(struct apply *apply, struct bytes command);
 /* Its scout (tree/scout.h) reads the pages that the handler will need, and changes nothing in the
  * store. Returns how many keys the command may change. */
 typedef uint64_t scout_fn(struct apply *apply, struct bytes command);
-/* Its measure tells the quota of each key that the command may put (growth_add_put). */
+/* Its measure tells the quota of each key that the command may put, and a full disk of what it
+ * deletes (growth.h). */
 typedef void measure_fn(struct store *store, struct bytes command, struct growth *growth);
 
 /* Each command of proto/commands/commands.def needs a handler_of_NAME, or storaged does not link. */

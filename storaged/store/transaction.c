@@ -309,9 +309,15 @@ static void measure_transaction(struct store *store, struct bytes command, struc
     struct txn_operation each;
     if (txn_decode(command.bytes, command.length, &txn))
         return;
+    bool is_certain = !txn.compares.left && !txn.elses.left;
     while (txn_operation_next(&txn.thens, &each) || txn_operation_next(&txn.elses, &each))
         if (each.kind == TXN_PUT)
             growth_add_put(store, key_of(&each), each.value_bytes, growth);
+        else if (each.kind == TXN_DELETE && is_certain)
+            growth_add_delete(store, key_of(&each), growth);
+        else if (each.kind == TXN_DELETE_RANGE && is_certain)
+            growth_add_range(store, key_of(&each), (struct bytes){each.value, each.value_bytes},
+                             growth);
 }
 
 /* It decodes for itself, because even an invalid transaction has the result of a transaction. */
