@@ -409,7 +409,7 @@ static void put_outcomes(struct buffer *into, const struct totals *totals, bool 
 {
     static const char *const apis[SHARE_KINDS] = {[SHARE_HTTPD] = "http", [SHARE_ETCDD] = "etcd"};
     static const char *const names[OUTCOMES_COUNT] = {"served", "failed", "sent_away"};
-    /* A call is sent away before it is known as a write. */
+    /* Most calls are sent away before they are known as writes. */
     enum request_outcome last = of_writes ? OUTCOME_FAILED : OUTCOME_SENT_AWAY;
     put_head(into, name, help);
     for (unsigned kind = 0; kind < SHARE_KINDS; kind++) {

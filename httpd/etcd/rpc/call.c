@@ -109,7 +109,8 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
         share_own()->figures.full_refusals++;
     if (status == PROTO_STATUS_UNAVAILABLE && reconnect_try_await(request))
         return;
-    if (error->code == ETCD_UNAVAILABLE && send_away_if_failed(request->data))
+    if ((status == PROTO_STATUS_UNAVAILABLE && send_away_if_undone(request->data)) ||
+        (error->code == ETCD_UNAVAILABLE && send_away_if_failed(request->data)))
         request->is_sent_away = true;
     request_overrun(request, error->limit);
     request->grpc_code = error->code;

@@ -53,12 +53,21 @@ static bool may_refuse(const struct request *request)
            call_encoding(request) == ENCODING_PROTOBUF;
 }
 
+static bool must_refuse(const struct request *request, const void *message)
+{
+    return may_refuse(request) && request->front->diversion.level != CLIENTS_READS_DRAINED &&
+           !is_for_this_node(request, message);
+}
+
 const struct etcd_error *send_away_check(struct request *request, const void *message)
 {
-    request->is_sent_away = may_refuse(request) &&
-                            request->front->diversion.level != CLIENTS_READS_DRAINED &&
-                            !is_for_this_node(request, message);
+    request->is_sent_away = must_refuse(request, message);
     return request->is_sent_away ? &etcd_stopped : NULL;
+}
+
+bool send_away_if_undone(const struct call *call)
+{
+    return call && call->message && must_refuse(call->request, call->message);
 }
 
 bool send_away_if_failed(const struct call *call)

@@ -2,6 +2,7 @@
 #include "tests/unit/httpd/http2_client.h"
 
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/writes/writes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -212,16 +213,21 @@ START_TEST(test_etcd_clients_are_sent_away_without_raftd)
     fixture.config.election_timeout_ms = 1000000;
     fixture_end_raftd(&fixture);
     HTTP2_WAIT_FOR(&client, fixture.front.diversion.sums[CLIENTS_DRAINED].is_growing);
-    struct http2_call waiting;
+    struct http2_call put, waiting;
+    http2_call_open(&put, &client, "/etcdserverpb.KV/Put", NULL);
+    http2_call_send(&put, "\0\0\0\0\3\n\1k", 8, true);
+    HTTP2_WAIT_FOR(&client, writes_are_pending(fixture.front.writes));
     http2_call_open(&waiting, &client, "/etcdserverpb.Lease/LeaseTimeToLive", NULL);
     http2_call_send(&waiting, LEASE_GRPC, sizeof(LEASE_GRPC) - 1, true);
     HTTP2_WAIT_FOR(&client, !TAILQ_EMPTY(&fixture.front.disconnected));
     fixture.front.diversion.sums[CLIENTS_DRAINED].ms =
         fixture.config.election_timeout_ms; /* it has lasted */
-    HTTP2_WAIT_FOR(&client, call.has_ended && waiting.has_ended);
+    HTTP2_WAIT_FOR(&client, call.has_ended && put.has_ended && waiting.has_ended);
+    ck_assert_uint_eq(put.code, NGHTTP2_REFUSED_STREAM);
     ck_assert_uint_eq(waiting.code, NGHTTP2_REFUSED_STREAM);
     ck_assert(http2_has_line(&call.trailers, "grpc-message: etcdserver: server stopped"));
     ck_assert_int_eq(client.last_id, waiting.id);
+    http2_call_free(&put);
     http2_call_free(&waiting);
 
     ask_anew(&client, &call, "/etcdserverpb.Watch/Watch");
