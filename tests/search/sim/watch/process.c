@@ -1,6 +1,7 @@
 /* What the simulated code needs of its process. The linker takes these functions in place of the real ones. */
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
+#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/status/availability_watch.h"
@@ -98,6 +99,12 @@ static unsigned rpcs_count, replies_count;
 bool upstream_is_up(const struct front *front, enum upstream_peer peer)
 {
     return store.is_up;
+}
+
+/* storaged always returns. */
+enum outage_action outage_action(const struct front *front, enum outage_request kind)
+{
+    return store.is_up ? OUTAGE_PROCEED : OUTAGE_WAIT;
 }
 
 uint64_t upstream_connections(const struct front *front, enum upstream_peer peer)
