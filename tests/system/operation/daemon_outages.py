@@ -84,6 +84,7 @@ class Outages(Gate):
                     found = self.outcomes(outage(daemon), self.requests(), expected)
                     if {found[each] for each in found if found[each] != expected[each]} != {REFUSED_LATE}:
                         break
+                    time.sleep(STABLE_S + 1)  # or the next outage would continue this one
                 self.assertEqual(found, expected)
 
     def kill(self, daemon):
