@@ -15,7 +15,7 @@ struct call;
 /* NULL, or the error with which the request must end before it has done anything. `message` is that of a
  * call, and NULL for a stream. */
 const struct etcd_error *send_away_check(struct request *request, const void *message);
-/* The same decision for a call that has waited in vain, and has done nothing. `call` may be NULL. */
+/* The same decision for a call that has waited without success, and has done nothing. `call` may be NULL. */
 bool send_away_if_undone(const struct call *call);
 /* Whether the call is refused instead of failing with UNAVAILABLE, because it is a read, and a retry is
  * safe. `call` may be NULL. */
