@@ -37,7 +37,7 @@ static bool is_in_transition(const struct front *front, enum upstream_peer peer)
 static bool is_awaited(const struct front *front, enum upstream_peer peer)
 {
     enum inherit_mark restart = daemons[peer].restart;
-    if (front->diversion.level >= daemons[peer].gives_up)
+    if (!front->upstreams[peer].client || front->diversion.level >= daemons[peer].gives_up)
         return false;
     return front->upstreams[peer].is_overdue ? inherit_has_mark(restart)
                                              : !inherit_has_mark(INHERIT_STOP_OF(restart));

@@ -153,8 +153,9 @@ int upstreams_open(struct front *front, struct error *error)
 void upstreams_close(struct front *front)
 {
     for (unsigned peer = 0; peer < UPSTREAMS_COUNT; peer++) {
-        bus_client_retire(front->upstreams[peer].client);
-        front->upstreams[peer].client = NULL;
+        struct bus_client *client = front->upstreams[peer].client;
+        front->upstreams[peer].client = NULL; /* so the calls that end now do not wait (outage.h) */
+        bus_client_retire(client);
         loop_timer_cancel(front->loop, &front->upstreams[peer].timer);
     }
 }
