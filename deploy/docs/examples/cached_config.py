@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 
 from cluster import db
+from former_names import HEARTBEAT_S, SILENCE_S, changed, events, http_errors, load  # noqa: F401
 
 Config = dict[str, str]
 
@@ -15,10 +16,11 @@ Config = dict[str, str]
 def follow(prefix: str) -> Iterator[Config]:
     """Yields the current state, and then that of each revision. Keys and values that are not UTF-8 are omitted."""
     config: Config = {}
-    for changes in db.watch(prefix):
-        config = {key: value for key, value in (config | changes).items()
-                  if value is not None and not re.search("[\udc80-\udcff]", key + value)}
-        yield config
+    with http_errors(), db.watch(prefix) as watch:
+        for changes in watch:
+            config = {key: value for key, value in (config | changes).items()
+                      if value is not None and not re.search("[\udc80-\udcff]", key + value)}
+            yield config
 
 
 if __name__ == "__main__":

@@ -1,6 +1,15 @@
 // The client that the examples share. CONURE_SERVERS lists the URLs of the nodes, and CONURE_TOKEN is optional.
-import {Client} from './conuredb.ts';
+import {Client, type Result, Unavailable} from './conuredb.ts';
 
-export {Unavailable} from './conuredb.ts';
 export const db = new Client();
-export const call = db.request.bind(db);
+
+// The rest is for programs that were written for earlier releases.
+
+export {Unavailable};
+export const call = db.request.bind(db), useNextServer = db.useNextServer.bind(db);
+export const failure = ({response, text}: Result): Error => new Error(`${response.status}: ${text}`);
+
+export function ignoreUnavailable(error: unknown): undefined {
+  if (!(error instanceof Unavailable)) throw error;
+  return undefined;
+}

@@ -7,13 +7,15 @@ from collections.abc import Callable
 
 from cluster import db
 from conuredb import to_bytes
+from former_names import http_errors
 
 
 def update(key: str, change: Callable[[bytes | None], bytes], ttl: float | None = None) -> bytes:
     """Like db.update, for bytes."""
     def change_text(old: str | None) -> str:
         return change(None if old is None else to_bytes(old)).decode(errors="surrogateescape")
-    return to_bytes(db.update(key, change_text, ttl=ttl) or "")
+    with http_errors():
+        return to_bytes(db.update(key, change_text, ttl=ttl) or "")
 
 
 if __name__ == "__main__":

@@ -1,12 +1,36 @@
-// A client for ConureDB. It needs only fetch, as in Node.js 20. deploy/docs/clients.md is its manual.
+// A client for ConureDB. It needs only Node.js 20. deploy/docs/clients.md is its manual.
 //
 // Keys and values are strings, stored as UTF-8. In any other, the bytes from 0x80 on appear as lone surrogates, so
-// they survive a round trip; toBytes converts them back.
+// they survive a round trip; toBytes converts them back. A revision or lease above 2^53 is a bigint.
 //
-// SPDX-License-Identifier: MIT
+// The source of this file is deploy/clients/conuredb.ts. SPDX-License-Identifier: MIT
+
+// @ts-ignore: these four also compile without @types/node
+import {readFileSync} from 'node:fs';
+// @ts-ignore
+import * as http from 'node:http';
+// @ts-ignore
+import * as https from 'node:https';
+// @ts-ignore
+import {hostname} from 'node:os';
+
+declare global {
+  interface SymbolConstructor {
+    readonly dispose: unique symbol;
+    readonly asyncDispose: unique symbol;
+  }
+}
+
+// ---- types ----
+
+type Optional<T> = {[Name in keyof T]?: T[Name] | undefined};
+type Query = Record<string, Data | number | bigint | undefined>;
+type Json = Record<string, any>; // what a node has sent
 
 export type Data = string | Uint8Array;
 export type Entry = {key: string; value: string; revision: number};
+/** `revision` is that of the store, for `at`. `more` tells whether `limit` has left keys out. */
+export type Page = Entry[] & {readonly revision: number; readonly more: boolean};
 /** undefined: the key was deleted. */
 export type Changes = Map<string, string | undefined>;
 export type Compare = {key: string; exists?: boolean; revision?: number; value?: Data};
@@ -15,33 +39,66 @@ export type Operation = {get: {key: string}} | {delete: {key: string}} |
   {put: {key: string; value: Data; ttl?: number | string; lease?: number}};
 /** `entries` has one element for each get of the branch that was taken. */
 export type TxnResult = {succeeded: boolean; revision: number; entries: (Entry | undefined)[]};
-/** During an outage, it has the last state. If it can no longer follow, each read throws. */
-export type Cache = {get(key: string): string | undefined; snapshot(): Map<string, string>};
-/** The process may still be paused after `check`. Only the fencing token protects against that. */
-export type Lock = {readonly fence: number; readonly lease: number; check(): void};
-/** `ca`, `cert` and `key` are the contents of PEM files. */
-export type ClientOptions = {
-  servers?: string | string[]; token?: string; ca?: Data; cert?: Data; key?: Data;
-  timeoutMs?: number; retryForMs?: number;
-};
-export type RequestOptions = {
-  query?: Query; headers?: Record<string, string | undefined>; body?: Data;
-  timeoutMs?: number; retryForMs?: number; stream?: boolean;
-};
 /** `text` is the body, except of a stream. */
 export type Result = {response: Response; text: string};
-export type PutOptions = {ttlMs?: number; lease?: number; ifRevision?: number};
-type Query = Record<string, string | number | undefined>;
-type Json = Record<string, any>; // what a node has sent
+
+/** `close` frees the connection. */
+export type Closable = {close(): void; [Symbol.dispose](): void};
+/** During an outage, it has the last state. If it can no longer follow, each read throws. */
+export type Cache = {get(key: string): string | undefined; snapshot(): Map<string, string>};
+export type Watch = AsyncGenerator<Changes, never> & Closable;
+/** The process may still be paused after `check`. Only the fencing token protects against that. */
+export type Lock = {readonly fence: number; readonly lease: number; check(): void};
+/** `renew` renews the lease now, and returns whether it still exists. */
+export type Renewable = {renew(options?: CallOptions): Promise<boolean>};
+export type Lease = Renewable & {
+  readonly id: number;
+  check(): void;
+  /** Waits until the lease is lost or closed. An outage alone is no loss. */
+  wait(): Promise<void>;
+  /** Revokes the lease, which deletes its keys. */
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+};
+
+/** `ca`, `cert` and `key` are the contents of PEM files. */
+export type ClientOptions = Optional<{
+  servers: string | string[]; token: string; ca: Data; cert: Data; key: Data;
+  timeoutMs: number; retryForMs: number; deadlineMs: number; maxConnections: number; maxWaiting: number;
+}>;
+/** After `deadlineMs`, the call throws Unavailable. If `signal` is aborted, it throws the signal's reason. */
+export type CallOptions = Optional<{deadlineMs: number; signal: AbortSignal}>;
+/** With `stale`, any node responds from its own copy, also without a quorum. */
+export type GetOptions = CallOptions & Optional<{stale: boolean}>;
+export type ScanOptions = GetOptions & Optional<{after: Data; limit: number; at: number}>;
+/** `ifUnchanged` takes the result of `get`, also undefined. Revision 0 is a missing key. */
+export type DeleteOptions = CallOptions & Optional<{ifUnchanged: Entry; ifRevision: number}>;
+export type PutOptions = DeleteOptions & Optional<{ttlMs: number; lease: number}>;
+export type TtlOptions = CallOptions & Optional<{ttlMs: number}>;
+export type LockOptions = TtlOptions & Optional<{waitMs: number; owner: string}>;
+export type CacheOptions = CallOptions & Optional<{onError: (error: unknown) => unknown}>;
+export type RequestOptions = CallOptions & Optional<{
+  query: Query; headers: Record<string, string | undefined>; body: Data;
+  timeoutMs: number; retryForMs: number; stream: boolean;
+}>;
 
 const HEARTBEAT_MS = 2000; // of an idle watch; after two missed ones, the node has failed
 const LOCK_POLL_MS = 6000; // a waiter then checks its node; longer than a node takes to reject a write
+const LOCK_WAITS_MAX = 1024; // a node accepts no more from one client
+const PROBE_MS = 200; // between the attempts of a lane in which all nodes have failed
+const BURST_MS = 3000; // for this long, a queue may exceed its limit
+const IDLE_MS = 5000; // until an unused connection is closed
+const TIMER_MS_MAX = 2 ** 31 - 1;
 const DEDUPLICATED = /^\/(kv|txn|leases|locks)\b/; // the routes that honour an idempotency key
+const RETRIED = [307, 408, 502, 503, 504];
 const REFUSALS = [401, 403, 422, 429, 507]; // they say nothing about an earlier attempt
-const BAD_TLS = /CERT|UNABLE_TO_VERIFY|WRONG_VERSION|PACKET_LENGTH_TOO_LONG|UNKNOWN_CA/;
+const BAD_TLS = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA|UnknownIssuer|certificate|WRONG_VERSION|wrong version|packet.length/i;
+const BAD_ARGUMENT = /^ERR_(OSSL_PEM|OSSL_X509|INVALID)/; // such as a key that does not match its certificate
 const ESCAPED = /[\udc80-\udcff]/u;
-const CLOSED = 'the client is closed';
-const runtime: Record<string | symbol, any> = globalThis;
+const CLOSED = 'the client is closed', TIMED_OUT = 'timed out';
+const runtime: Json = globalThis;
+
+// ---- errors ----
 
 export class ConureError extends Error {
   /** Of the HTTP response, or 0. */
@@ -61,388 +118,1182 @@ export class Unavailable extends ConureError {}
 /** The lease may have expired, so another client may hold its lock. */
 export class LockLost extends ConureError {}
 
+// ---- encodings ----
+
+/** Not instanceof, because Jest runs this file with other globals than those of Node.js. */
+const isBytes = (data: unknown): data is Uint8Array => Object.prototype.toString.call(data) === '[object Uint8Array]';
+const bufferOf = (bytes: Uint8Array) => runtime['Buffer'].from(bytes.buffer, bytes.byteOffset, bytes.length);
+const concat = (parts: Uint8Array[]): Uint8Array => runtime['Buffer'].concat(parts);
+const encoder = new TextEncoder(), decoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
+
 export function toBytes(data: Data): Uint8Array {
-  if (data instanceof Uint8Array) return data;
+  if (isBytes(data)) return data;
   if (typeof data !== 'string') throw new TypeError(`expected a string or a Uint8Array, but got ${data}`);
-  const encoder = new TextEncoder();
   if (!ESCAPED.test(data)) return encoder.encode(data);
-  return Uint8Array.from([...data].flatMap((c) => ESCAPED.test(c) ? [c.charCodeAt(0) & 0xff] : [...encoder.encode(c)]));
+  const bytes = new Uint8Array(3 * data.length);
+  let length = 0;
+  for (const character of data) {
+    const code = character.charCodeAt(0);
+    if (code < 0x80 || (code >= 0xdc80 && code <= 0xdcff)) bytes[length++] = code & 0xff;
+    else length += encoder.encodeInto(character, bytes.subarray(length)).written ?? 0;
+  }
+  return bytes.slice(0, length);
 }
 
 function toText(bytes: Uint8Array): string {
   try {
-    return new TextDecoder('utf-8', {fatal: true, ignoreBOM: true}).decode(bytes);
+    return decoder.decode(bytes);
   } catch {
-    return Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)).join('');
+    const codes = new Uint16Array(bytes).map((byte) => byte < 0x80 ? byte : 0xdc00 + byte), parts = [];
+    for (let i = 0; i < codes.length; i += 8192) parts.push(String.fromCharCode(...codes.subarray(i, i + 8192)));
+    return parts.join('');
   }
 }
 
+/** The bytes of a key, prefix or parameter. A number, or an object with its own toString, stands for its text. */
+function nameOf(name: unknown): Uint8Array {
+  if (isBytes(name)) return name;
+  if (name === undefined || name === null || /^\[object \w+]$/.test(String(name)) && typeof name === 'object') {
+    throw new TypeError(`expected a string or a Uint8Array, but got ${name}`);
+  }
+  return toBytes(String(name));
+}
+
+function percentEncoded(name: unknown): string {
+  const latin1: string = bufferOf(nameOf(name)).toString('latin1');
+  return latin1.replace(/[^\w-]/g, (character) => `%${character.charCodeAt(0).toString(16).padStart(2, '0')}`);
+}
+
+/** The leases of etcd's clients, and migrated revisions, can be too large for a number. */
+function parsed(json: string): Json {
+  const quoted = json.replace(/"(revision|lease|fence|id)":(\d{16,})/g, '"$1":{"big":"$2"}');
+  if (quoted === json) return JSON.parse(json);
+  return JSON.parse(quoted, (_, value) => {
+    if (!value?.big) return value;
+    return Number.isSafeInteger(Number(value.big)) ? Number(value.big) : BigInt(value.big);
+  });
+}
+
+function stringified(fields: Json): string {
+  const json = JSON.stringify(fields, (_, value) => typeof value === 'bigint' ? {big: String(value)} : value);
+  return json.replace(/\{"big":"(\d+)"\}/g, '$1');
+}
+
 const textOf = (fields: Json, name: string): string =>
-  fields[name] ?? toText(Uint8Array.from(atob(fields[`${name}_base64`]), (c) => c.charCodeAt(0)));
+  fields[name] ?? toText(runtime['Buffer'].from(fields[`${name}_base64`], 'base64'));
 const entryOf = (fields: Json): Entry =>
-  ({key: textOf(fields, 'key'), value: textOf(fields, 'value'), revision: fields.revision});
-const latin1 = (data: Data): string => Array.from(toBytes(data), (byte) => String.fromCharCode(byte)).join('');
-const percentEncoded = (text: string): string =>
-  latin1(text).replace(/[^\w.-]/g, (c) => `%${c.charCodeAt(0).toString(16).padStart(2, '0')}`);
+  ({key: textOf(fields, 'key'), value: textOf(fields, 'value'), revision: fields['revision']});
 const duration = (ms?: number): string | undefined => ms === undefined ? undefined : `${Math.ceil(ms)}ms`;
-const condition = (revision?: number): Record<string, string> =>
-  revision === undefined ? {} : revision ? {'If-Match': `"${revision}"`} : {'If-None-Match': '*'};
 const defined = <T>(fields: Record<string, T | undefined>): [string, T][] =>
   Object.entries(fields).filter((field): field is [string, T] => field[1] !== undefined);
-const pause = (minMs: number, maxMs: number): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, minMs + Math.random() * (maxMs - minMs)));
 
 /** A compare or an operation of a transaction, as JSON can carry it. */
 function encoded(fields: Json): Json {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => {
     if (name !== 'key' && name !== 'value') return [name, typeof value === 'object' ? encoded(value) : value];
-    const isText = typeof value === 'string' && !ESCAPED.test(value) && !value.includes('\0');
-    return isText ? [name, value] : [`${name}_base64`, btoa(latin1(value))];
+    const isText = typeof value === 'string' && !/[\0\ud800-\udfff]/u.test(value);
+    return isText ? [name, value] : [`${name}_base64`, bufferOf(toBytes(value)).toString('base64')];
   }));
 }
 
-const problemOf = ({response, text}: Result): Json =>
-  text && response.headers.get('Content-Type') === 'application/problem+json' ? JSON.parse(text) : {};
-
-function checked(result: Result): Result {
-  const {status} = result.response, kind = status === 409 || status === 412 ? Conflict : ConureError;
-  if (status !== 200) throw new kind(`${status}: ${problemOf(result).detail ?? result.text.slice(0, 200)}`, status);
-  return result;
-}
-
-/** fetch has no standard option for TLS. Node.js takes an agent, and exposes its class only through the default one. */
-function agentFor(connect: object): unknown {
-  new Headers(); // loads fetch
-  const agent = runtime[Symbol.for('undici.globalDispatcher.2')] ?? runtime[Symbol.for('undici.globalDispatcher.1')];
-  if (!/^(EnvHttpProxy)?Agent$/.test(agent?.constructor.name)) {
-    throw new TypeError('ca and cert need the default fetch of Node.js; set NODE_EXTRA_CA_CERTS instead');
+/** The headers for `ifRevision` and `ifUnchanged`. */
+function condition(key: Data, options: DeleteOptions): Record<string, string> {
+  let revision = options.ifRevision;
+  if ('ifUnchanged' in options) {
+    const entry = options.ifUnchanged ?? undefined;
+    if (revision !== undefined) throw new TypeError('ifUnchanged cannot be combined with ifRevision');
+    if (entry !== undefined && !(entry.revision && percentEncoded(entry.key) === percentEncoded(key))) {
+      throw new TypeError('ifUnchanged must be the awaited result of get for the same key');
+    }
+    revision = entry?.revision ?? 0;
   }
-  return new agent.constructor({connect});
+  if (revision === undefined) return {};
+  return revision ? {'If-Match': `"${revision}"`} : {'If-None-Match': '*'};
 }
 
-export class Client {
+/** Splits chunks into lines. One text for all could exceed the longest string. */
+class Lines {
+  #pieces: Uint8Array[] = []; // of the line that has begun
+
+  * of(chunk: Uint8Array): Generator<string> {
+    let begin = 0;
+    for (let end; (end = chunk.indexOf(10, begin)) >= 0; begin = end + 1) {
+      yield toText(concat([...this.#pieces.splice(0), chunk.subarray(begin, end)]));
+    }
+    this.#pieces.push(chunk.subarray(begin));
+  }
+}
+
+/** Parses server-sent events. */
+async function* events(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Partial<Record<string, string>>> {
+  const lines = new Lines();
+  let event: Record<string, string> = {};
+  for await (const chunk of chunks) {
+    for (const line of lines.of(chunk)) {
+      const colon = line.indexOf(': ');
+      if (colon > 0) event[line.slice(0, colon)] = line.slice(colon + 2);
+      if (line) continue;
+      yield event;
+      event = {};
+    }
+  }
+}
+
+// ---- options ----
+
+/** What a program may write when it means each option. */
+const LOOKALIKES: Record<string, RegExp> = {
+  servers: /server|url|uri|host|endpoint|node|addr/i, token: /token|auth|password/i,
+  ca: /^ca(_|cert|file|path|$)|^tls/i, cert: /cert/i, key: /key/i,
+  maxConnections: /connections|pool/i, maxWaiting: /waiting|queue/i,
+  timeoutMs: /timeout/i, retryForMs: /retr[yi]/i, deadlineMs: /deadline/i, signal: /signal|abort/i,
+  ttlMs: /ttl|expir|^[ep]x$/i, lease: /lease/i, ifRevision: /^rev|^if|version|^[nx]x$|^cas$/i,
+  stale: /stale/i, after: /after|start|cursor/i, limit: /limit|count|^max/i, at: /^rev/i,
+  waitMs: /^wait$|^wait_?(ms|s|sec\w*|for|time\w*)$|timeout|block/i, owner: /owner|^client$/i, onError: /error/i,
+  query: /query|params/i, headers: /header/i, body: /body|data|json/i, stream: /stream/i,
+};
+const CALL = ['deadlineMs', 'signal'], CONDITION = ['ifRevision', 'ifUnchanged', ...CALL];
+
+/** JavaScript does not check names, so `{ttl: 60}` would make a permanent key. Options may still be part of a larger
+ * object, as TypeScript allows: another name is an error only if no name is known, or it resembles a missing one. */
+function checkOptions(options: unknown, ...known: string[]): void {
+  if (typeof options !== 'object' || !options || Array.isArray(options)) {
+    throw new TypeError(`expected an object with the options ${known.join(', ')}, but got ${options}`);
+  }
+  const names = Object.keys(options), others = names.filter((name) => !known.includes(name));
+  for (const other of others.filter((name) => (options as Json)[name] !== undefined)) {
+    const meant = known.find((name) => !names.includes(name) && LOOKALIKES[name]?.test(other));
+    if (meant || others.length === names.length) {
+      throw new TypeError(`unknown option ${other}: use ${meant ?? `one of ${known.join(', ')}`}`);
+    }
+  }
+}
+
+const variable = (name: string): string | undefined => runtime['process'].env[name];
+
+function tlsSettings({ca, cert, key}: ClientOptions, servers: string[]): Json {
+  const file = variable('CONURE_CACERT'), hasTls = servers.some((url) => url.startsWith('https'));
+  if (!ca && !variable('NODE_EXTRA_CA_CERTS') && file && hasTls) ca = readFileSync(file);
+  if (ca && !toText(toBytes(ca)).includes('-----BEGIN')) throw new TypeError('ca must be the content of a PEM file');
+  const files = defined({ca, cert, key}).filter(([, pem]) => pem);
+  return Object.fromEntries(files.map(([name, pem]) => [name, toText(toBytes(pem))]));
+}
+
+function serverUrls(servers: unknown): string[] {
+  const ofShell = (variable('CONURE_SERVER') || ':8081').split(',').map((name) => // it also takes host:port and :port
+    name.includes('://') ? name : `http://${name.trim().replace(/^:/, 'localhost:')}`);
+  const list = String(servers ?? variable('CONURE_SERVERS') ?? ofShell);
+  const urls = list.split(',').map((url) => url.trim().replace(/\/+$/, ''));
+  if (!urls.every((url) => /^https?:\/\/[^/\s]/.test(url) && new URL(url))) {
+    throw new TypeError(`each server must be a URL such as https://10.0.0.1:8081, but they are '${list}'`);
+  }
+  return urls;
+}
+
+// ---- time limits ----
+
+const pause = (minMs: number, maxMs: number): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, minMs + Math.random() * (maxMs - minMs)));
+
+const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** Returns a function that undoes this. Many calls may share a signal, which warns of more than ten listeners. */
+function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
+  if (signal?.aborted) action();
+  if (!signal || signal.aborted) return () => {};
+  if (!abortActions.has(signal)) {
+    signal.addEventListener('abort', () => abortActions.get(signal)?.forEach((each) => each()));
+    abortActions.set(signal, new Set());
+  }
+  const actions = abortActions.get(signal)!.add(action);
+  return () => actions.delete(action);
+}
+
+/** The deadline and the signal of a call with several requests. */
+class Limit {
+  readonly #end: number;
+  readonly signal: AbortSignal | undefined;
+
+  constructor(deadlineMs: number, signal?: AbortSignal) {
+    if (!(deadlineMs < TIMER_MS_MAX || deadlineMs === Infinity)) {
+      throw new RangeError(`deadlineMs must be a number of milliseconds from now, but it is ${deadlineMs}`);
+    }
+    this.#end = performance.now() + Number(deadlineMs);
+    this.signal = signal;
+  }
+
+  get leftMs(): number {
+    return this.#end - performance.now();
+  }
+
+  get rest(): CallOptions {
+    return {deadlineMs: this.leftMs, signal: this.signal};
+  }
+
+  /** Calls `expire` at the deadline. Returns a function that undoes this. */
+  atEnd(expire: () => void): () => void {
+    const timer = this.#end < Infinity ? setTimeout(expire, Math.max(this.leftMs, 0)) : undefined;
+    return () => clearTimeout(timer);
+  }
+}
+
+// ---- connections ----
+
+type Message = InstanceType<typeof http.IncomingMessage>;
+type Outgoing = {method: string; headers: Record<string, string>; body: Uint8Array | undefined; isStream: boolean};
+/** `body` is empty for a stream, which is still to be read from `message`. */
+type Reply = {url: string; status: number; message: Message; body: Uint8Array[]};
+
+const bodyOf = (reply: Reply): string => toText(concat(reply.body));
+
+function problemOf(reply: Reply): Json {
+  const isOurs = reply.body.length && reply.message.headers['content-type'] === 'application/problem+json';
+  return isOurs ? parsed(bodyOf(reply)) : {};
+}
+
+function checked(reply: Reply): Reply {
+  const {status} = reply, kind = status === 409 || status === 412 ? Conflict : ConureError;
+  if (status !== 200) throw new kind(`${status}: ${problemOf(reply)['detail'] ?? bodyOf(reply).slice(0, 200)}`, status);
+  return reply;
+}
+
+const jsonOf = (reply: Reply): Json => parsed(bodyOf(checked(reply)));
+
+/** The timeout applies to each silence, so a large body may take longer. */
+async function* chunksOf(message: Message, timeoutMs: number): AsyncGenerator<Uint8Array> {
+  const watch = () => setTimeout(() => message.destroy(new Error(TIMED_OUT)), timeoutMs);
+  let timer = watch();
+  try {
+    for await (const chunk of message) {
+      clearTimeout(timer);
+      yield chunk;
+      timer = watch();
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** What fetch would have returned. */
+function resultOf(reply: Reply, isStream: boolean): Result {
+  const {message, status, url} = reply, chunks = isStream ? message[Symbol.asyncIterator]() : undefined;
+  const body = chunks && new ReadableStream({
+    async pull(stream) {
+      const {done, value} = await chunks.next();
+      if (done) stream.close();
+      else stream.enqueue(value);
+    },
+    cancel: () => void message.destroy(),
+  });
+  const headers = Object.entries(message.headers).map(([name, value]): [string, string] => [name, String(value)]);
+  const response = new Response(body, {status, statusText: message.statusMessage ?? '', headers});
+  return {response: Object.defineProperty(response, 'url', {value: url}), text: bodyOf(reply)};
+}
+
+/** Sends single attempts, and keeps the connections open between them. */
+class Transport {
+  readonly #tls: Json;
+  readonly #agents: Json;
+  readonly #hangUps = new Set<() => void>();
+
+  constructor(tls: Json, maxConnections: number) {
+    const settings = {keepAlive: true, timeout: IDLE_MS, maxFreeSockets: 4 * maxConnections};
+    const agentFor = (module: Json) => new module['Agent']({...module['globalAgent'].options, ...settings, ...tls});
+    this.#tls = tls;
+    this.#agents = {'http:': agentFor(http), 'https:': agentFor(https)}; // with the proxy of the global ones
+  }
+
+  close(): void {
+    for (const hangUp of this.#hangUps) hangUp();
+    for (const agent of Object.values(this.#agents)) agent.destroy();
+  }
+
+  /** `graceMs` after `signal` is aborted, it hangs up. */
+  async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, signal?: AbortSignal,
+             graceMs = 0): Promise<Reply> {
+    const url = new URL(server), {method, headers} = outgoing, path = url.pathname.replace(/\/$/, '') + target;
+    const options = {...this.#tls, agent: this.#agents[url.protocol], method, headers, path};
+    const request = (url.protocol === 'https:' ? https : http).request(url, options);
+    let message: Message | undefined, graceTimer: ReturnType<typeof setTimeout> | undefined;
+    let fail: (error: Error) => void;
+    const answered = new Promise<Message>((resolve, reject) => {
+      fail = reject;
+      request.on('response', resolve).on('error', reject);
+    });
+    const hangUp = () => {
+      const error = new Error(TIMED_OUT);
+      fail(error);
+      (message ?? request).destroy(error);
+    };
+    const timer = setTimeout(hangUp, timeoutMs);
+    const forgetSignal = onAbort(signal, () => graceTimer = setTimeout(hangUp, graceMs));
+    const end = () => {
+      clearTimeout(graceTimer);
+      forgetSignal();
+      this.#hangUps.delete(hangUp);
+    };
+    this.#hangUps.add(hangUp);
+    try {
+      request.end(outgoing.body);
+      message = await answered.finally(() => clearTimeout(timer));
+      const reply: Reply = {url: server + target, status: message.statusCode ?? 0, message, body: []};
+      message.on('error', () => {}).on('close', end); // the reader gets the error
+      if (outgoing.isStream && reply.status === 200) return reply;
+      for await (const chunk of chunksOf(message, timeoutMs)) reply.body.push(chunk);
+      end();
+      return reply;
+    } catch (error) {
+      end();
+      throw error;
+    }
+  }
+}
+
+/** The node that all calls use, until one of them finds that it has failed. */
+class Rotation {
   readonly #servers: string[];
-  readonly #token: string;
-  readonly #agent: unknown;
-  readonly #timeoutMs: number;
-  readonly #retryForMs: number;
-  readonly #stops = new Set<() => void>(); // each ends a request
-  #server: string;
   #turn = 0;
+  server: string;
+
+  constructor(servers: string[]) {
+    this.#servers = servers;
+    this.server = servers[0]!;
+  }
+
+  /** If several calls name the same failed server, they skip only that one. */
+  leave(server: string): void {
+    for (let i = 0; i < this.#servers.length && this.server === server; i++) {
+      this.server = this.#servers[++this.#turn % this.#servers.length]!;
+    }
+  }
+}
+
+type Waiter = {retryUntil: number; admit(): void; dismiss(error: unknown): void};
+
+/** Limits the attempts of one kind of request, and queues the others in order. Once every node has failed, it only
+ * lets one probe pass at a time, until one succeeds. So an outage causes few new connections. */
+class Lane {
+  readonly #servers: string[];
+  readonly #maxWaiting: number;
+  readonly #waiting = new Set<Waiter>();
+  readonly #queue = this.#waiting.values(); // a new iterator would first skip all deleted elements
+  readonly #failed = new Set<string>(); // since the last success
+  #free: number;
+  #busySince = 0;
+  #nextProbe = 0;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  reason = ''; // of the last failure
+
+  constructor(servers: string[], size: number, maxWaiting: number) {
+    this.#servers = servers;
+    this.#free = size;
+    this.#maxWaiting = maxWaiting;
+  }
+
+  async run<T>(attempt: () => Promise<T>, retryUntil: number, signal: AbortSignal): Promise<T> {
+    await this.#turn(retryUntil, signal);
+    try {
+      return await attempt();
+    } finally {
+      this.#free++;
+      this.#admit();
+    }
+  }
+
+  succeed(): void {
+    this.#failed.clear();
+    this.reason = '';
+    this.#nextProbe = 0;
+  }
+
+  fail(server: string, reason: string): void {
+    this.#failed.add(server);
+    this.reason = reason;
+  }
+
+  close(): void {
+    this.#failed.clear();
+    this.reason = CLOSED;
+    this.#dismiss(Infinity);
+  }
+
+  get #isDown(): boolean {
+    return this.#servers.every((server) => this.#failed.has(server));
+  }
+
+  async #turn(retryUntil: number, signal: AbortSignal): Promise<void> {
+    if (!this.#waiting.size) this.#busySince = performance.now();
+    if (this.#waiting.size >= this.#maxWaiting && performance.now() > this.#busySince + BURST_MS) {
+      throw new Unavailable(`too many calls are waiting; ${this.reason || 'all connections are busy'}`);
+    }
+    let forgetSignal = () => {};
+    await new Promise<void>((admit, dismiss) => {
+      const waiter = {retryUntil, admit, dismiss};
+      this.#waiting.add(waiter);
+      forgetSignal = onAbort(signal, () => this.#waiting.delete(waiter) && dismiss(signal.reason));
+      this.#admit();
+    }).finally(() => forgetSignal());
+  }
+
+  #admit(): void {
+    const isDown = this.#isDown, now = performance.now();
+    while (this.#waiting.size && this.#free > 0 && !(isDown && now < this.#nextProbe)) {
+      const waiter: Waiter = this.#queue.next().value!;
+      this.#waiting.delete(waiter);
+      this.#free--;
+      waiter.admit();
+      if (isDown) this.#nextProbe = now + PROBE_MS;
+    }
+    if (isDown && this.#waiting.size) this.#timer ??= setTimeout(() => this.#onTimer(), PROBE_MS + 1);
+  }
+
+  #onTimer(): void {
+    this.#timer = undefined;
+    this.#admit();
+    if (this.#isDown) this.#dismiss(performance.now());
+  }
+
+  #dismiss(now: number): void {
+    for (const waiter of this.#waiting) {
+      if (waiter.retryUntil <= now && this.#waiting.delete(waiter)) waiter.dismiss(new Unavailable(this.reason));
+    }
+  }
+}
+
+type Kind = 'reads' | 'local' | 'writes' | 'leases' | 'watches' | 'waits'; // local: it needs no quorum
+
+/** One kind of request can hang while another works, and the renewal of a lease must not queue behind either. */
+function kindOf(method: string, target: string): Kind {
+  if (target.startsWith('/watch')) return 'watches';
+  if (method === 'GET' || method === 'HEAD') return /^\/whoami$|[?&]stale=/.test(target) ? 'local' : 'reads';
+  if (/^\/locks\/.*[?&]wait=/.test(target)) return 'waits';
+  return /^\w+ \/leases\/|^DELETE \/locks\//.test(`${method} ${target}`) ? 'leases' : 'writes';
+}
+
+/** What the calls of one client share. */
+class Cluster {
+  readonly servers: string[];
+  readonly token: string;
+  readonly timeoutMs: number;
+  readonly retryForMs: number;
+  readonly deadlineMs: number;
+  readonly transport: Transport;
+  readonly lanes: Record<Kind, Lane>;
+  readonly rotation: Rotation;
+  readonly localRotation: Rotation; // it stays at a node that responds, also without a quorum
+  isClosed = false;
+
+  constructor(options: ClientOptions) {
+    const {timeoutMs = 3000, retryForMs = 120_000, deadlineMs = Infinity, maxConnections = 64} = options;
+    const {maxWaiting = 10_000} = options, servers = serverUrls(options.servers);
+    if (retryForMs > 300_000) throw new RangeError('retryForMs must be at most 300000'); // idempotency keys expire
+    if (!(maxConnections >= 1 && maxWaiting >= 1)) {
+      throw new RangeError('maxConnections and maxWaiting must be at least 1');
+    }
+    const lane = (size = maxConnections) => new Lane(servers, size, maxWaiting);
+    this.servers = servers;
+    this.token = (options.token ?? variable('CONURE_TOKEN') ?? '').trim();
+    this.timeoutMs = timeoutMs;
+    this.retryForMs = retryForMs;
+    this.deadlineMs = deadlineMs;
+    this.transport = new Transport(tlsSettings(options, servers), maxConnections);
+    this.lanes = {
+      reads: lane(), local: lane(), writes: lane(), leases: lane(), watches: lane(), waits: lane(LOCK_WAITS_MAX)};
+    this.rotation = new Rotation(servers);
+    this.localRotation = new Rotation(servers);
+  }
+
+  limit({deadlineMs = this.deadlineMs, signal}: CallOptions): Limit {
+    return new Limit(deadlineMs, signal);
+  }
+
+  /** Returns the first response that is final. */
+  async request(method: string, path: string, options: RequestOptions = {}): Promise<Reply> {
+    const limit = this.limit(options), call = new Call(this, method.toUpperCase(), path, options);
+    limit.signal?.throwIfAborted();
+    if (limit.leftMs <= 0) throw new Unavailable('the deadline has passed');
+    return call.run(limit);
+  }
+
+  close(): void {
+    this.isClosed = true;
+    for (const lane of Object.values(this.lanes)) lane.close();
+    this.transport.close();
+  }
+}
+
+/** The attempts of one request. */
+class Call {
+  readonly #cluster: Cluster;
+  readonly #target: string;
+  readonly #outgoing: Outgoing;
+  readonly #kind: Kind;
+  readonly #lane: Lane;
+  readonly #rotation: Rotation;
+  readonly #retryUntil: number;
+  readonly #abandoned = new AbortController();
+  readonly #misconfigured = new Set<string>();
+  #timeoutMs: number;
+  #isUnknown = false; // whether an earlier attempt was applied
+
+  constructor(cluster: Cluster, method: string, path: string, options: RequestOptions) {
+    const query = defined(options.query ?? {}).map(([name, value]) => `${name}=${percentEncoded(value)}`);
+    const body = options.body === undefined ? undefined : toBytes(options.body);
+    const headers = Object.fromEntries(defined({
+      'Idempotency-Key': method === 'GET' ? undefined : runtime['crypto'].randomUUID(),
+      Authorization: cluster.token ? `Bearer ${cluster.token}` : undefined,
+      'Content-Length': body && String(body.length), ...options.headers}));
+    new Headers(headers); // it rejects invalid ones, which no retry would cure
+    this.#cluster = cluster;
+    this.#target = path.replace(/[^!-~]+/g, percentEncoded) + (query.length ? `?${query.join('&')}` : '');
+    this.#outgoing = {method, headers, body, isStream: Boolean(options.stream)};
+    this.#kind = kindOf(method, this.#target);
+    this.#lane = cluster.lanes[this.#kind];
+    this.#rotation = this.#kind === 'local' ? cluster.localRotation : cluster.rotation;
+    this.#retryUntil = performance.now() + (options.retryForMs ?? cluster.retryForMs);
+    this.#timeoutMs = options.timeoutMs ?? cluster.timeoutMs;
+  }
+
+  /** The caller need not wait for the attempt that it abandons. That attempt goes on, so its connection survives, and
+   * other calls learn whether the node has failed. */
+  async run(limit: Limit): Promise<Reply> {
+    const abandoned = this.#abandoned, {signal} = limit;
+    const forgetSignal = onAbort(signal, () => abandoned.abort(signal?.reason));
+    const forgetDeadline = limit.atEnd(() => abandoned.abort(new Unavailable(this.#lane.reason || TIMED_OUT)));
+    let reply: Reply | undefined;
+    try {
+      return reply = await new Promise<Reply>((resolve, reject) => {
+        onAbort(abandoned.signal, () => reject(abandoned.signal.reason));
+        this.#retry().then(resolve, reject);
+      });
+    } finally {
+      forgetDeadline();
+      if (this.#outgoing.isStream && reply?.status === 200) reply.message.on('close', forgetSignal);
+      else forgetSignal();
+    }
+  }
+
+  async #retry(): Promise<Reply> {
+    const {method} = this.#outgoing, servers = this.#cluster.servers.length;
+    const mayRepeat = method === 'GET' || method === 'HEAD' || DEDUPLICATED.test(this.#target);
+    for (let attempts = 1; ; attempts++) {
+      const outcome = await this.#lane.run(() => this.#attempt(), this.#retryUntil, this.#abandoned.signal);
+      if (typeof outcome !== 'string') return outcome;
+      const isHopeless = this.#misconfigured.size > servers / 2; // a single one is only a failed node
+      if (isHopeless) throw new ConureError(`cannot use the nodes: ${outcome}`);
+      if (attempts > servers && !this.#cluster.isClosed) await pause(100, 300);
+      if (this.#cluster.isClosed) throw new Unavailable(CLOSED);
+      if ((this.#isUnknown && !mayRepeat) || performance.now() > this.#retryUntil) throw new Unavailable(outcome);
+    }
+  }
+
+  /** Returns a final response, or the reason why there is none. */
+  async #attempt(): Promise<Reply | string> {
+    const {server} = this.#rotation, {signal} = this.#abandoned, {transport} = this.#cluster;
+    const graceMs = this.#outgoing.isStream || this.#kind === 'waits' ? 0 : this.#timeoutMs; // those do not end soon
+    try {
+      const reply = await transport.send(server, this.#target, this.#outgoing, this.#timeoutMs, signal, graceMs);
+      const {status} = reply, leader = reply.message.headers.location ?? problemOf(reply)['leader_url'];
+      if (!RETRIED.includes(status) && !(status === 409 && leader)) return this.#accept(reply);
+      this.#isUnknown ||= status === 502 || status === 504;
+      if ((status === 307 || status === 409) && !await this.#follow(server, leader ?? '')) {
+        return this.#avoid(server, `it redirects to ${leader}, which is not a member`);
+      }
+      return this.#fail(server, `${status}: ${bodyOf(reply).slice(0, 200).trim()}`);
+    } catch (error) {
+      if (error instanceof ConureError || BAD_ARGUMENT.test((error as Json)['code'])) throw error;
+      if (signal.aborted && !graceMs) throw signal.reason;
+      return this.#judge(server, error as Json);
+    }
+  }
+
+  #accept(reply: Reply): Reply {
+    this.#lane.succeed();
+    if (this.#isUnknown && this.#outgoing.method !== 'GET' && REFUSALS.includes(reply.status)) {
+      throw new Unavailable(`the outcome is unknown, and the retry was refused: ${bodyOf(reply)}`, reply.status);
+    }
+    return reply;
+  }
+
+  async #judge(server: string, {code = '', message}: Json): Promise<string> {
+    this.#isUnknown ||= !/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/.test(code);
+    if (BAD_TLS.test(`${code} ${message}`) && server.startsWith('https')) {
+      const settings = '`ca`, NODE_EXTRA_CA_CERTS and CONURE_CACERT';
+      return this.#avoid(server, `TLS has failed; does the first of ${settings} that is set name their CA? ${message}`);
+    }
+    if (message === TIMED_OUT && !this.#cluster.isClosed) {
+      if (this.#kind === 'waits' && this.#timeoutMs >= LOCK_POLL_MS && await this.#responds(server)) {
+        this.#lane.succeed();
+        return `${server}: another client has the lock`;
+      }
+      this.#timeoutMs *= 1.3; // perhaps the link is slow
+    }
+    return this.#fail(server, message || code);
+  }
+
+  #fail(server: string, reason: string): string {
+    this.#rotation.leave(server);
+    this.#lane.fail(server, `${server}: ${reason}`);
+    return `${server}: ${reason}`;
+  }
+
+  /** A wrong setting is no outage: each call reports it at once. */
+  #avoid(server: string, reason: string): string {
+    this.#rotation.leave(server);
+    this.#misconfigured.add(server);
+    return `${server}: ${reason}`;
+  }
+
+  #ask(server: string, path: string, timeoutMs: number): Promise<Reply> {
+    const headers = Object.fromEntries(defined({Authorization: this.#outgoing.headers['Authorization']}));
+    const outgoing = {method: 'GET', headers, body: undefined, isStream: false};
+    return this.#cluster.transport.send(server, path, outgoing, timeoutMs);
+  }
+
+  #responds(server: string): Promise<boolean> {
+    return this.#ask(server, '/whoami', 1000).then(({status}) => status === 200, () => false);
+  }
+
+  /** Goes to the leader only if it is one of the servers, or a member with the same scheme. */
+  async #follow(server: string, location: string): Promise<boolean> {
+    const leader = location.split('/').slice(0, 3).join('/'), scheme = server.slice(0, server.indexOf('//'));
+    if (!this.#cluster.servers.includes(leader)) {
+      const config = await this.#ask(server, '/raft/config', this.#cluster.timeoutMs);
+      const members: Json[] = config.status === 200 ? jsonOf(config)['servers'] : [];
+      if (!members.some((each) => each['http_url'] === leader) || !leader.startsWith(scheme)) return false;
+    }
+    this.#rotation.server = leader;
+    return true;
+  }
+}
+
+// ---- watches and caches ----
+
+/** The connection of a watch, which it replaces after each failure. */
+class Stream {
+  readonly #cluster: Cluster;
+  readonly #prefix: Data;
+  readonly #ended = new AbortController();
+  readonly #keys = new Set<string>();
+  #lastId = '0';
+  #hasBegun = false;
+  #isInterrupted = false;
   #isClosed = false;
 
-  constructor({servers, token, ca, cert, key, timeoutMs = 3000, retryForMs = 120_000}: ClientOptions = {}) {
-    const urls: string | string[] = servers ?? runtime.process?.env.CONURE_SERVERS ?? 'http://localhost:8081';
-    this.#servers = (typeof urls === 'string' ? urls.split(',') : urls).map((url) => url.trim().replace(/\/+$/, ''));
-    if (!this.#servers.length || !this.#servers.every((url) => /^https?:\/\/[^/\s]/.test(url) && new URL(url))) {
-      throw new TypeError(`each server must be a URL such as https://10.0.0.1:8081, but they are '${urls}'`);
-    }
-    if (retryForMs > 300_000) throw new RangeError('retryForMs must be at most 300000'); // idempotency keys expire;
-    if (ca && !toText(toBytes(ca)).includes('-----BEGIN')) throw new TypeError('ca must be the content of a PEM file');
-    this.#token = (token ?? runtime.process?.env.CONURE_TOKEN ?? '').trim();
-    this.#agent = ca || cert ? agentFor({ca, cert, key}) : undefined;
-    [this.#server, this.#timeoutMs, this.#retryForMs] = [this.#servers[0], timeoutMs, retryForMs];
+  constructor(cluster: Cluster, prefix: Data) {
+    this.#cluster = cluster;
+    this.#prefix = prefix;
   }
 
-  /** Ends the client's requests, caches, watches and waits for locks, so that the program can exit. */
   close(): void {
     this.#isClosed = true;
-    for (const stop of this.#stops) stop();
+    this.#ended.abort();
+  }
+
+  async* changes(options: CallOptions): AsyncGenerator<Changes, void> {
+    const limit = this.#cluster.limit(options), ended = this.#ended;
+    const forgetSignal = onAbort(limit.signal, () => ended.abort(limit.signal?.reason));
+    const forgetDeadline = limit.atEnd(() => ended.abort(new Unavailable('the keys have not arrived by the deadline')));
+    try {
+      while (!this.#hasEnded) {
+        try {
+          for await (const changes of this.#revisions()) {
+            forgetDeadline();
+            yield changes;
+          }
+        } catch (error) {
+          if (!this.#hasEnded) this.#outlast(error);
+        }
+        if (!this.#hasEnded) await pause(100, 300);
+      }
+    } finally {
+      forgetSignal();
+      forgetDeadline();
+    }
+    if (!this.#isClosed) throw ended.signal.aborted ? ended.signal.reason : new ConureError(CLOSED);
+  }
+
+  get #hasEnded(): boolean {
+    return this.#ended.signal.aborted || this.#cluster.isClosed;
+  }
+
+  /** Once the program has the keys, only a refusal of this very request ends the watch. */
+  #outlast(error: unknown): void {
+    const status = error instanceof ConureError ? error.status : 0;
+    const isRefusal = status >= 400 && status < 500 && status !== 429;
+    if (isRefusal || (!this.#hasBegun && (error instanceof ConureError || error instanceof TypeError))) throw error;
+    if (!this.#isInterrupted) console.warn(`resuming after: ${error}`);
+    this.#isInterrupted = true;
+  }
+
+  async* #revisions(): AsyncGenerator<Changes> {
+    let changes: Changes = new Map();
+    for await (const {event, data = '', id} of events(this.#chunks())) {
+      if (this.#hasEnded) return;
+      if (event === 'reset') {
+        changes = new Map(Array.from(this.#keys, (key) => [key, undefined]));
+        this.#lastId = '0';
+      } else if (event === 'put' || event === 'delete') {
+        const fields = JSON.parse(data);
+        changes.set(textOf(fields, 'key'), event === 'put' ? textOf(fields, 'value') : undefined);
+      }
+      if (event === 'reset' || !id || id.includes('.')) continue; // an id such as 12.3 is inside a transaction
+      changes.forEach((value, key) => value === undefined ? this.#keys.delete(key) : this.#keys.add(key));
+      const isNews = changes.size || !this.#hasBegun;
+      this.#lastId = id;
+      this.#hasBegun = true;
+      this.#isInterrupted = false;
+      if (isNews) yield changes;
+      changes = new Map();
+    }
+  }
+
+  async* #chunks(): AsyncGenerator<Uint8Array> {
+    const cluster = this.#cluster, query = {prefix: this.#prefix, initial: 'true'};
+    const headers = {'Last-Event-ID': this.#lastId, 'X-Conure-Heartbeat': String(HEARTBEAT_MS / 1000)};
+    const options = {query, headers, stream: true, signal: this.#ended.signal, deadlineMs: Infinity};
+    const {message} = checked(await cluster.request('GET', '/watch', options)), {server} = cluster.rotation;
+    const leave = () => this.#hasEnded || cluster.rotation.leave(server);
+    try {
+      yield* chunksOf(message, Math.max(cluster.timeoutMs, 2 * HEARTBEAT_MS));
+    } catch (error) {
+      leave();
+      throw error;
+    }
+    leave();
+  }
+}
+
+/** The values of a cache, and whether they may be read. */
+class Follower {
+  readonly #values = new Map<string, string>();
+  readonly #watch: Watch;
+  readonly #onChange: ((cache: Cache & Closable) => unknown) | undefined;
+  readonly #options: CacheOptions;
+  #failure = ''; // of onChange; the next change clears it
+  #end = ''; // why it has stopped permanently
+  readonly cache: Cache & Closable = {
+    get: (key) => this.#checkedValues().get(key),
+    snapshot: () => new Map(this.#checkedValues()),
+    close: () => this.#close(),
+    [Symbol.dispose]: () => this.#close(),
+  };
+
+  constructor(watch: Watch, onChange: ((cache: Cache & Closable) => unknown) | undefined, options: CacheOptions) {
+    this.#watch = watch;
+    this.#onChange = onChange;
+    this.#options = options;
+  }
+
+  async follow(first: Changes): Promise<void> {
+    try {
+      await this.#apply(first);
+      for await (const changes of this.#watch) await this.#apply(changes);
+    } catch (error) {
+      this.#end ||= String(error);
+      const isWanted = this.#options.signal?.aborted || (error as Json)['message'] === CLOSED;
+      if (!isWanted && !await this.#report(error)) console.error('the cache has stopped:', error);
+    }
+  }
+
+  #close(): void {
+    this.#end ||= 'it is closed';
+    this.#watch.close();
+  }
+
+  #checkedValues(): Map<string, string> {
+    const reason = this.#end || this.#failure;
+    if (reason) throw new ConureError(`the cache has stopped: ${reason}`);
+    return this.#values;
+  }
+
+  async #apply(changes: Changes): Promise<void> {
+    changes.forEach((value, key) => value === undefined ? this.#values.delete(key) : this.#values.set(key, value));
+    this.#failure = '';
+    try {
+      await this.#onChange?.(this.cache);
+    } catch (error) {
+      if (this.#end || await this.#report(error)) return;
+      this.#failure = `onChange has thrown ${error}; it resumes with the next change`;
+      console.error('the cache has stopped until the next change:', error);
+    }
+  }
+
+  /** Returns whether the program has handled the error. */
+  async #report(error: unknown): Promise<boolean> {
+    try {
+      await this.#options.onError?.(error);
+      return this.#options.onError !== undefined;
+    } catch (second) {
+      console.error('onError has failed:', second);
+      return false;
+    }
+  }
+}
+
+// ---- leases and locks ----
+
+/** A lease that a timer renews. */
+class Renewed {
+  readonly #cluster: Cluster;
+  readonly #ttlMs: number;
+  #validUntil = 0;
+  #hasEnded = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #wake = () => {};
+  readonly id: number;
+  readonly ended = new Promise<void>((resolve) => this.#wake = resolve);
+  hasReportedLoss = false;
+
+  constructor(cluster: Cluster, id: number, ttlMs: number) {
+    this.#cluster = cluster;
+    this.id = id;
+    this.#ttlMs = ttlMs;
+  }
+
+  readonly check = (): void => {
+    if (!this.#hasEnded && performance.now() < this.#validUntil) return;
+    this.hasReportedLoss = true;
+    throw new LockLost('the lease may have expired');
+  };
+
+  readonly renew = async (options: CallOptions = {}): Promise<boolean> => {
+    const sent = performance.now(); // the TTL counts from here, because the response may be late
+    const timeoutMs = Math.min(this.#ttlMs / 5, 3000);
+    const reply = await this.#cluster.request('POST', `/leases/${this.id}`, {...options, timeoutMs});
+    const exists = reply.status !== 404 && Boolean(checked(reply));
+    this.#validUntil = exists ? sent + this.#ttlMs : 0;
+    if (exists) this.hasReportedLoss = false;
+    return exists;
+  };
+
+  /** The lease was granted at some time after `sent`. If it still exists, this starts the renewals and returns true. */
+  async begin(sent: number, limit: Limit): Promise<boolean> {
+    this.#validUntil = sent + this.#ttlMs;
+    if (performance.now() > sent + this.#ttlMs / 10 && !await this.renew(limit.rest)) return false;
+    this.#schedule();
+    return true;
+  }
+
+  /** Returns whether the lease was lost before. If no node responds, it expires, and the clock decides. */
+  async release(path: string, deadlineMs?: number): Promise<boolean> {
+    const validUntil = this.#validUntil, ended = performance.now();
+    const retryForMs = Math.min(this.#ttlMs, this.#cluster.retryForMs);
+    this.#end();
+    const {status} = await this.#cluster.request('DELETE', path, {retryForMs, deadlineMs}).catch(() => ({status: 0}));
+    const wasRevoked = status === 404 && performance.now() < validUntil;
+    return wasRevoked || (status !== 200 && ended >= validUntil);
+  }
+
+  #end(): void {
+    this.#hasEnded = true;
+    clearTimeout(this.#timer);
+    this.#wake();
+  }
+
+  #schedule(): void {
+    this.#timer = setTimeout(() => this.#keepAlive(), Math.min(this.#ttlMs / 10, TIMER_MS_MAX));
+  }
+
+  async #keepAlive(): Promise<void> {
+    const isLost = await this.renew({deadlineMs: Infinity}).then(
+      (exists) => !exists, (error) => [401, 403].includes(error.status) && performance.now() >= this.#validUntil);
+    if (isLost) this.#end();
+    else if (!this.#hasEnded) this.#schedule();
+  }
+}
+
+/** The requests for one lock. A node that waits is as silent as a failed one. So this hangs up regularly, checks the
+ * node, and asks again. The idempotency key keeps its place in the queue. */
+class Acquisition {
+  readonly #cluster: Cluster;
+  readonly #path: string;
+  readonly #ttlMs: number;
+  readonly #owner: string;
+  readonly #waitUntil: number | undefined;
+  readonly #limit: Limit;
+  #key = '';
+
+  constructor(cluster: Cluster, path: string, options: LockOptions) {
+    const {ttlMs = 30_000, waitMs = Infinity, owner = `${hostname()} pid ${runtime['process'].pid}`} = options;
+    const {deadlineMs, signal} = options, defaultMs = Math.max(waitMs, 0) + cluster.deadlineMs;
+    // The wait ends before the deadline, so that the node's response arrives in time.
+    const waitMsMax = deadlineMs === undefined ? Infinity : deadlineMs - Math.min(deadlineMs / 4, 500);
+    this.#cluster = cluster;
+    this.#path = path;
+    this.#ttlMs = ttlMs;
+    this.#owner = owner;
+    this.#waitUntil = waitMs > 0 ? performance.now() + Math.min(waitMs, waitMsMax) : undefined;
+    this.#limit = new Limit(deadlineMs ?? (defaultMs < TIMER_MS_MAX ? defaultMs : Infinity), signal);
+  }
+
+  async run(): Promise<{fence: number; held: Renewed}> {
+    this.#limit.signal?.throwIfAborted();
+    try {
+      for (;;) {
+        const sent = performance.now(), reply = await this.#wait();
+        if (reply.status === 410) continue; // the lease has expired
+        const {fence, lease} = jsonOf(reply), held = new Renewed(this.#cluster, lease, this.#ttlMs);
+        if (await held.begin(sent, this.#limit)) return {fence, held};
+      }
+    } catch (error) {
+      if (this.#limit.signal?.aborted) this.#withdraw().catch(() => {}); // otherwise the lease expires
+      throw error;
+    }
+  }
+
+  async #wait(): Promise<Reply> {
+    this.#key = runtime['crypto'].randomUUID();
+    while (!this.#cluster.isClosed) {
+      const waitMs = Math.min(Math.max((this.#waitUntil ?? 0) - performance.now(), 1), 60_000);
+      if (waitMs < LOCK_POLL_MS) {
+        return this.#ask(waitMs, {...this.#limit.rest, timeoutMs: waitMs + this.#cluster.timeoutMs});
+      }
+      try {
+        return await this.#ask(waitMs, {...this.#limit.rest, timeoutMs: LOCK_POLL_MS, retryForMs: 1000});
+      } catch (error) {
+        if (!(error instanceof Unavailable)) throw error;
+        await this.#cluster.request('GET', '/whoami', this.#limit.rest); // the wait goes on while any node responds
+      }
+    }
+    throw new ConureError(CLOSED);
+  }
+
+  /** Leaves the queue, so that the next waiter is not delayed. */
+  async #withdraw(): Promise<void> {
+    const options = {retryForMs: 1000, deadlineMs: Infinity}, {lease} = jsonOf(await this.#ask(1, options));
+    await this.#cluster.request('DELETE', this.#path, {...options, query: {lease}});
+  }
+
+  #ask(waitMs: number, options: RequestOptions): Promise<Reply> {
+    const wait = this.#waitUntil === undefined ? undefined : duration(waitMs);
+    const query = {ttl: duration(this.#ttlMs), wait, client: this.#owner};
+    return this.#cluster.request('POST', this.#path, {...options, query, headers: {'Idempotency-Key': this.#key}});
+  }
+}
+
+// ---- the client ----
+
+export class Client {
+  readonly #cluster: Cluster;
+  readonly #held = new Map<number, Renewed>(); // the leases of locks
+  readonly #leases = new Set<Lease>();
+
+  constructor(options?: ClientOptions);
+  constructor(servers: string | string[] | URL | undefined, options?: ClientOptions);
+  constructor(first?: ClientOptions | string | string[] | URL, second: ClientOptions = {}) {
+    const hasServers = first === undefined || typeof first === 'string' || Array.isArray(first) || first instanceof URL;
+    const options = hasServers ? second : first;
+    checkOptions(options, 'servers', 'token', 'ca', 'cert', 'key', 'timeoutMs', 'retryForMs', 'deadlineMs',
+                 'maxConnections', 'maxWaiting');
+    this.#cluster = new Cluster(hasServers && first !== undefined ? {...options, servers: String(first)} : options);
+  }
+
+  /** Ends the client's requests, caches, watches, leases and waits for locks, so that the program can exit. */
+  close(): void {
+    this.#cluster.close();
+    for (const lease of this.#leases) void lease.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   // ---- keys ----
 
-  async get(key: string): Promise<Entry | undefined> {
-    return (await this.#read(key)).map(entryOf)[0];
+  async get(key: Data, options: GetOptions = {}): Promise<Entry | undefined> {
+    if (typeof options === 'number') options = {}; // the index, as in keys.map(db.get, db)
+    checkOptions(options, 'stale', ...CALL);
+    const fields = await this.#read(key, options);
+    return fields && entryOf(fields);
   }
 
-  /** Returns the new revision. Without `ttlMs` or `lease`, the key is permanent. Revision 0 is a missing key. */
-  async put(key: string, value: Data, {ttlMs, lease, ifRevision}: PutOptions = {}): Promise<number> {
-    const query = {key, ttl: duration(ttlMs), lease}, headers = condition(ifRevision);
-    const result = await this.request('PUT', '/kv', {query, headers, body: toBytes(value)});
-    if (lease && result.response.status === 404) throw new LockLost(problemOf(result).detail, 404);
-    return Number(checked(result).response.headers.get('X-Conure-Revision'));
+  /** Returns the new revision. Without `ttlMs` or `lease`, the key is permanent. */
+  async put(key: Data, value: Data, options: PutOptions = {}): Promise<number> {
+    checkOptions(options, 'ttlMs', 'lease', ...CONDITION);
+    try {
+      return await this.#put(key, value, options);
+    } catch (error) {
+      const held = this.#held.get(options.lease ?? 0);
+      if (held && error instanceof LockLost) held.hasReportedLoss = true;
+      throw error;
+    }
   }
 
-  async delete(key: string, {ifRevision}: {ifRevision?: number} = {}): Promise<void> {
-    checked(await this.request('DELETE', '/kv', {query: {key}, headers: condition(ifRevision)}));
+  async delete(key: Data, options: DeleteOptions = {}): Promise<void> {
+    checkOptions(options, ...CONDITION);
+    const {deadlineMs, signal} = options, query = {key: nameOf(key)}, headers = condition(key, options);
+    checked(await this.#cluster.request('DELETE', '/kv', {deadlineMs, signal, query, headers}));
   }
 
-  /** The keys in order, all at one revision. */
-  async scan(prefix: string, {after, limit}: {after?: string; limit?: number} = {}): Promise<Entry[]> {
-    return (await this.#range({prefix, after, limit})).map(entryOf);
+  /** Deletes the keys in one revision, and returns their number. */
+  async deletePrefix(prefix: Data, options: CallOptions = {}): Promise<number> {
+    checkOptions(options, ...CALL);
+    const {deadlineMs, signal} = options, query = {prefix: nameOf(prefix)};
+    return jsonOf(await this.#cluster.request('DELETE', '/kv', {deadlineMs, signal, query}))['deleted'];
   }
 
-  async txn(compares: Compare[], then: Operation[], otherwise: Operation[] = []): Promise<TxnResult> {
-    const body = JSON.stringify({if: compares.map(encoded), then: then.map(encoded), else: otherwise.map(encoded)});
+  /** The keys in order, all at one revision. Further pages take the first page's revision as `at`. */
+  async scan(prefix: Data, options: ScanOptions = {}): Promise<Page> {
+    checkOptions(options, 'after', 'limit', 'at', 'stale', ...CALL);
+    const {after, limit, at} = options, stale = options.stale && at === undefined;
+    const {keys, summary} = await this.#range({prefix, after, limit, at}, {...options, stale});
+    // They are not enumerable, so a page equals a plain array.
+    const fields = {revision: {value: summary['revision']}, more: {value: summary['more']}};
+    return Object.defineProperties(keys.map(entryOf), fields) as Page;
+  }
+
+  async txn(compares: Compare[], then: Operation[], otherwise: Operation[] = [],
+            options: CallOptions = {}): Promise<TxnResult> {
+    checkOptions(options, ...CALL);
+    const body = stringified({if: compares.map(encoded), then: then.map(encoded), else: otherwise.map(encoded)});
     const onlyReads = [...then, ...otherwise].every((step) => 'get' in step); // so its result need not be remembered
-    const result = await this.request('POST', '/txn', {body, headers: onlyReads ? {'Idempotency-Key': undefined} : {}});
-    const {succeeded, revision, results} = JSON.parse(checked(result).text);
-    const gets: Json[] = results.flatMap((step: Json) => step.get ?? []);
-    return {succeeded, revision, entries: gets.map((get) => get.exists ? entryOf(get) : undefined)};
+    const {deadlineMs, signal} = options, headers = onlyReads ? {'Idempotency-Key': undefined} : {};
+    const reply = await this.#cluster.request('POST', '/txn', {deadlineMs, signal, body, headers});
+    const {succeeded, revision, results} = jsonOf(reply);
+    const gets: Json[] = results.flatMap((step: Json) => step['get'] ?? []);
+    return {succeeded, revision, entries: gets.map((get) => get['exists'] ? entryOf(get) : undefined)};
   }
 
   /** Stores change(value) exactly once, and returns it. `change` runs again after a conflict. undefined stands for a
    * missing key, in both directions. Without `ttlMs`, the key keeps its expiry. */
-  async update<T extends string | undefined>(key: string, change: (old: string | undefined) => T | Promise<T>,
-                                             {ttlMs}: {ttlMs?: number} = {}): Promise<T> {
-    const deadline = performance.now() + this.#retryForMs;
+  async update<T extends string | undefined>(key: Data, change: (old: string | undefined) => T | Promise<T>,
+                                             options: TtlOptions = {}): Promise<T> {
+    checkOptions(options, 'ttlMs', ...CALL);
+    const {ttlMs} = options, limit = this.#cluster.limit(options);
+    const retryUntil = performance.now() + this.#cluster.retryForMs;
     for (let pauseMs = 10; ; pauseMs = Math.min(2 * pauseMs, 500)) {
-      const [old] = await this.#read(key);
-      const value = await change(old && textOf(old, 'value')), ifRevision = old?.revision ?? 0;
+      const old = await this.#read(key, limit.rest);
+      const value = await change(old && textOf(old, 'value')), ifRevision = old?.['revision'] ?? 0;
       try {
-        if (value !== undefined && ttlMs === undefined && old?.lease) await this.#putWithSameExpiry(key, value, old);
-        else if (value !== undefined) await this.put(key, value, {ttlMs, ifRevision});
-        else if (old) await this.delete(key, {ifRevision});
+        if (value === undefined) await (old && this.delete(key, {...limit.rest, ifRevision}));
+        else if (ttlMs === undefined && old?.['lease']) await this.#putWithSameExpiry(key, value, old, limit);
+        else await this.put(key, value, {...limit.rest, ttlMs, ifRevision});
         return value;
       } catch (error) {
-        if (!(error instanceof Conflict) || performance.now() > deadline) throw error;
+        if (!(error instanceof Conflict) || performance.now() > retryUntil || limit.leftMs < 2 * pauseMs) throw error;
       }
       await pause(0, pauseMs);
     }
   }
 
-  async #putWithSameExpiry(key: string, value: string, {lease, revision: ifRevision}: Json): Promise<void> {
+  async #put(key: Data, value: Data, options: PutOptions): Promise<number> {
+    const {deadlineMs, signal, lease} = options, query = {key: nameOf(key), ttl: duration(options.ttlMs), lease};
+    const headers = condition(key, options), body = toBytes(value);
+    const reply = await this.#cluster.request('PUT', '/kv', {deadlineMs, signal, query, headers, body});
+    if (lease && reply.status === 404) throw new LockLost(problemOf(reply)['detail'], 404);
+    return parsed(`{"revision":${checked(reply).message.headers['x-conure-revision'] ?? 0}}`)['revision'];
+  }
+
+  async #putWithSameExpiry(key: Data, value: string, {lease, revision: ifRevision}: Json, limit: Limit): Promise<void> {
     try {
-      await this.put(key, value, {lease, ifRevision});
+      await this.#put(key, value, {...limit.rest, lease, ifRevision});
     } catch (error) {
       if (!(error instanceof LockLost)) throw error; // or it is that of a key with a TTL, which no write can name
-      const result = await this.request('GET', `/leases/${lease}`);
-      const ttlMs = result.response.status === 404 ? 0 : 1000 * JSON.parse(checked(result).text).remaining_s;
+      const reply = await this.#cluster.request('GET', `/leases/${lease}`, limit.rest);
+      const ttlMs = reply.status === 404 ? 0 : 1000 * jsonOf(reply)['remaining_s'];
       // That is the shortest TTL, with which frequent updates would keep the key forever.
       if (ttlMs < 1000) throw new Conflict('the key is about to expire');
-      await this.put(key, value, {ttlMs, ifRevision});
+      await this.#put(key, value, {...limit.rest, ttlMs, ifRevision});
     }
   }
 
   /** A range also shows the lease, and a 404 from a wrong URL does not look like a missing key. */
-  #read(key: string): Promise<Json[]> {
-    return this.#range({start: key, end: `${key}\0`, leases: 'true'});
+  async #read(key: Data, options: GetOptions): Promise<Json | undefined> {
+    const start = nameOf(key), end = concat([start, new Uint8Array(1)]);
+    return (await this.#range({start, end, leases: 'true'}, options)).keys[0];
   }
 
-  async #range(query: Query): Promise<Json[]> {
-    const {text} = checked(await this.request('GET', '/kv', {query}));
-    const lines = text.trimEnd().split('\n').map((line) => JSON.parse(line)), summary = lines.pop();
-    if (!('count' in summary)) throw new Unavailable(`the scan was cut short: ${summary.detail}`);
-    return lines;
+  async #range(range: Query, {deadlineMs, signal, stale}: GetOptions): Promise<{keys: Json[]; summary: Json}> {
+    const query = {...range, stale: stale ? 'true' : undefined}, lines = new Lines();
+    const {body} = checked(await this.#cluster.request('GET', '/kv', {deadlineMs, signal, query}));
+    const keys = body.flatMap((chunk) => [...lines.of(chunk)].map(parsed)), summary = keys.pop() ?? {};
+    if (!('count' in summary)) throw new Unavailable(`the scan was cut short: ${summary['detail']}`);
+    return {keys, summary};
   }
 
   // ---- watches ----
 
-  /** Waits for the keys under the prefix. It then keeps them current, and calls `onChange`. */
-  async cache(prefix: string, onChange?: (cache: Cache) => unknown): Promise<Cache> {
-    const values = new Map<string, string>(), watch = this.watch(prefix);
-    let reason: unknown;
-    const current = () => {
-      if (reason) throw new ConureError(`the cache has stopped: ${reason}`);
-      return values;
-    };
-    const cache: Cache = {get: (key) => current().get(key), snapshot: () => new Map(current())};
-    const apply = (changes: Changes) => {
-      changes.forEach((value, key) => value === undefined ? values.delete(key) : values.set(key, value));
-      return onChange?.(cache);
-    };
-    const follow = async (first: Changes) => {
-      await apply(first);
-      for await (const changes of watch) await apply(changes);
-    };
-    follow((await watch.next()).value).catch((error) => {
-      reason = error;
-      if (error.message !== CLOSED) console.error('the cache has stopped:', error);
-    });
-    return cache;
+  /** Waits for the keys under the prefix. It then keeps them current, and calls `onChange`. If that throws, so do the
+   * cache's reads until the next change, unless there is `onError`. `signal` ends the cache. */
+  async cache(prefix: Data, onChange?: (cache: Cache & Closable) => unknown,
+              options: CacheOptions = {}): Promise<Cache & Closable> {
+    checkOptions(options, 'onError', ...CALL);
+    if ([onChange, options.onError].some((callback) => callback && typeof callback !== 'function')) {
+      throw new TypeError('onChange and onError must be functions, as in cache(prefix, onChange, {onError})');
+    }
+    const watch = this.watch(prefix, {deadlineMs: options.deadlineMs, signal: options.signal});
+    const follower = new Follower(watch, onChange, options);
+    void follower.follow((await watch.next()).value);
+    return follower.cache;
   }
 
   /** Yields all keys under the prefix, and then the changes of each revision. An outage only delays them. If the
-   * history has lost some, it yields all keys again, and those that were deleted. */
-  async* watch(prefix: string): AsyncGenerator<Changes, never> {
-    const keys = new Set<string>();
-    for (let lastId = '0', hasBegun = false; !this.#isClosed; await pause(100, 300)) {
-      let changes: Changes = new Map();
-      try {
-        for await (const {event, data, id} of this.#events(prefix, lastId)) {
-          if (event === 'reset') [changes, lastId] = [new Map(Array.from(keys, (key) => [key, undefined])), '0'];
-          if (event === 'put' || event === 'delete') {
-            const fields = JSON.parse(data);
-            changes.set(textOf(fields, 'key'), event === 'put' ? textOf(fields, 'value') : undefined);
-          }
-          if (event === 'reset' || !id || id.includes('.')) continue; // an id such as 12.3 is inside a transaction
-          changes.forEach((value, key) => value === undefined ? keys.delete(key) : keys.add(key));
-          if (changes.size || !hasBegun) yield changes;
-          [changes, lastId, hasBegun] = [new Map(), id, true];
-        }
-      } catch (error) {
-        if (error instanceof ConureError && !(error instanceof Unavailable && hasBegun)) throw error;
-        if (!this.#isClosed) console.warn(`resuming after: ${error}`);
-      }
+   * history has lost some, it yields all keys again, and those that were deleted. `deadlineMs` is for the first. */
+  watch(prefix: Data, options: CallOptions = {}): Watch {
+    checkOptions(options, ...CALL);
+    const stream = new Stream(this.#cluster, prefix), changes = stream.changes(options);
+    const finish = changes.return.bind(changes);
+    const end = () => { // a generator would first wait for the next change
+      stream.close();
+      return finish();
+    };
+    return Object.assign(changes, {return: end, close: () => void end(), [Symbol.dispose]: () => void end()}) as never;
+  }
+
+  // ---- leases and locks ----
+
+  /** Creates a lease, and renews it in the background until it is closed. */
+  async lease(options: TtlOptions = {}): Promise<Lease> {
+    checkOptions(options, 'ttlMs', ...CALL);
+    const {ttlMs = 30_000} = options, limit = this.#cluster.limit(options);
+    while (!this.#cluster.isClosed) {
+      const sent = performance.now(), query = {ttl: duration(ttlMs)};
+      const {id} = jsonOf(await this.#cluster.request('POST', '/leases', {...limit.rest, query}));
+      const held = new Renewed(this.#cluster, id, ttlMs);
+      if (!await held.begin(sent, limit)) continue;
+      const close = async () => void (this.#leases.delete(lease) && await held.release(`/leases/${id}`));
+      const lease: Lease = {
+        id, check: held.check, renew: held.renew, wait: () => held.ended, close, [Symbol.asyncDispose]: close};
+      this.#leases.add(lease);
+      return lease;
     }
     throw new ConureError(CLOSED);
   }
 
-  async* #events(prefix: string, lastId: string): AsyncGenerator<Json> {
-    const headers = {'Last-Event-ID': lastId, 'X-Conure-Heartbeat': String(HEARTBEAT_MS / 1000)};
-    const query = {prefix, initial: 'true'}, decoder = new TextDecoder();
-    const {response} = checked(await this.request('GET', '/watch', {query, headers, stream: true}));
-    const server = this.#server;
-    let rest = '';
-    try {
-      for await (const bytes of this.#chunks(response, Math.max(this.#timeoutMs, 2 * HEARTBEAT_MS))) {
-        if (this.#isClosed) return;
-        const text = decoder.decode(bytes, {stream: true});
-        const blocks = text.includes('\n') ? (rest + text).split('\n\n') : [rest + text];
-        rest = blocks.pop() ?? '';
-        for (const block of blocks) yield Object.fromEntries(block.split('\n').map((line) => line.split(/: (.*)/s)));
-      }
-    } finally {
-      this.#leave(server);
-    }
-  }
-
-  // ---- locks ----
-
-  /** Waits for the lock, renews its lease in the background, and releases it when `work` has ended. */
-  async lock<T>(name: string, work: (lock: Lock) => Promise<T>, {ttlMs = 30_000, waitMs = Infinity} = {}): Promise<T> {
+  /** Waits for the lock, renews its lease in the background, and releases it when `work` has ended. That throws
+   * LockLost if the lock was lost during `work`, and no call has said so. `owner` is a name for people. `deadlineMs`
+   * and `signal` do not end `work`, and the client's deadline counts from the end of `waitMs`. */
+  async lock<T>(name: Data, work: (lock: Lock & Renewable) => Promise<T>, options: LockOptions = {}): Promise<T> {
+    checkOptions(options, 'ttlMs', 'waitMs', 'owner', ...CALL);
+    if (typeof work !== 'function') throw new TypeError('work must be a function, as in lock(name, work, options)');
     const path = `/locks/${percentEncoded(name)}`;
-    let {fence, lease, validUntil} = await this.#acquire(path, ttlMs, performance.now() + waitMs), hasEnded = false;
-    const check = () => {
-      if (hasEnded || performance.now() >= validUntil) throw new LockLost('the lease may have expired');
-    };
-    const keepAlive = async () => {
-      validUntil = await this.#renew(lease, ttlMs).catch(() => validUntil);
-      if (validUntil && !hasEnded) timer = setTimeout(keepAlive, ttlMs / 10);
-    };
-    let timer = setTimeout(keepAlive, ttlMs / 10);
+    const {fence, held} = await new Acquisition(this.#cluster, path, options).run();
+    let result: T, wasLost: boolean;
+    this.#held.set(held.id, held);
     try {
-      return await work({fence, lease, check});
+      result = await work({fence, lease: held.id, check: held.check, renew: held.renew});
     } finally {
-      hasEnded = true;
-      clearTimeout(timer);
-      const retryForMs = Math.min(ttlMs, this.#retryForMs); // then the lease expires
-      await this.request('DELETE', path, {query: {lease}, retryForMs}).catch(() => {});
+      this.#held.delete(held.id);
+      wasLost = await held.release(`${path}?lease=${held.id}`, options.deadlineMs);
     }
-  }
-
-  /** A node that waits is as silent as a failed one. So this hangs up regularly, finds a node that responds, and asks
-   * again. The idempotency key keeps its place in the queue. */
-  async #acquire(path: string, ttlMs: number, deadline: number): Promise<Json> {
-    for (let key = crypto.randomUUID(); !this.#isClosed;) {
-      const waitMs = Math.min(Math.max(deadline - performance.now(), 1), 60_000), isLast = waitMs < LOCK_POLL_MS;
-      const times = isLast ? {timeoutMs: waitMs + this.#timeoutMs} : {timeoutMs: LOCK_POLL_MS, retryForMs: 1000};
-      const query = {ttl: duration(ttlMs), wait: duration(waitMs)};
-      const result = await this.request('POST', path, {query, headers: {'Idempotency-Key': key}, ...times})
-        .catch(async (error) => {
-          if (isLast || !(error instanceof Unavailable)) throw error;
-          await this.request('GET', '/whoami');
-        });
-      if (!result) continue;
-      if (result.response.status !== 410) {
-        const {fence, lease} = JSON.parse(checked(result).text);
-        const validUntil = await this.#renew(lease, ttlMs); // an unknown part of the TTL has passed while waiting
-        if (validUntil) return {fence, lease, validUntil};
-      }
-      key = crypto.randomUUID(); // the lease has expired
+    if (wasLost && !held.hasReportedLoss) {
+      throw new LockLost('the lock was lost before the end of its work, so another client may have held it');
     }
-    throw new ConureError(CLOSED);
-  }
-
-  /** Returns until when the lease is valid, or 0. The TTL counts from before the request: the response may be late. */
-  async #renew(lease: number, ttlMs: number): Promise<number> {
-    const sent = performance.now();
-    const result = await this.request('POST', `/leases/${lease}`, {timeoutMs: Math.min(ttlMs / 5, 3000)});
-    return result.response.status !== 404 && checked(result) ? sent + ttlMs : 0;
+    return result;
   }
 
   // ---- requests ----
 
   /** Any request of the HTTP API. Returns the first response that is final. */
   async request(method: string, path: string, options: RequestOptions = {}): Promise<Result> {
-    let {timeoutMs = this.#timeoutMs} = options;
-    const query = defined(options.query ?? {}).map(([name, value]) => `${name}=${percentEncoded(String(value))}`);
-    const headers = new Headers(defined({
-      'Idempotency-Key': method === 'GET' ? undefined : crypto.randomUUID(),
-      Authorization: this.#token ? `Bearer ${this.#token}` : undefined, ...options.headers}));
-    const init = {method, headers, body: (options.body === undefined ? null : toBytes(options.body)) as BodyInit};
-    const target = query.length ? `${path}?${query.join('&')}` : path;
-    const mayRepeat = method === 'GET' || method === 'HEAD' || DEDUPLICATED.test(path);
-    const deadline = performance.now() + (options.retryForMs ?? this.#retryForMs), misconfigured = new Set<string>();
-    for (let attempt = 1, isUnknown = false, reason: string; ; attempt++) {
-      const server = this.#server;
-      try {
-        const result = await this.#send(server + target, init, timeoutMs, options.stream), {status} = result.response;
-        const leader = result.response.headers.get('Location') ?? problemOf(result).leader_url;
-        if (isUnknown && method !== 'GET' && REFUSALS.includes(status)) {
-          throw new Unavailable(`the outcome is unknown, and the retry was refused: ${result.text}`, status);
-        }
-        if (![307, 408, 502, 503, 504].includes(status) && !(status === 409 && leader)) return result;
-        [reason, isUnknown] = [`${status}: ${result.text.slice(0, 200)}`, isUnknown || [502, 504].includes(status)];
-        if ([307, 409].includes(status) && !await this.#follow(server, leader ?? '', headers)) {
-          reason = `it redirects to ${leader}, which is not a member`;
-          misconfigured.add(server);
-        }
-      } catch (error) {
-        if (error instanceof ConureError) throw error;
-        const {code = '', message} = (error as Json).cause ?? error;
-        [reason, isUnknown] = [message || code, isUnknown || !/ECONNREFUSED|ENOTFOUND|CONNECT_TIMEOUT/.test(code)];
-        if (reason === 'timed out') timeoutMs *= 1.3; // perhaps the link is slow
-        if (BAD_TLS.test(code)) {
-          reason = `TLS has failed; does \`ca\` or NODE_EXTRA_CA_CERTS name their CA? ${reason}`;
-          misconfigured.add(server);
-        }
-      }
-      const isHopeless = misconfigured.size > this.#servers.length / 2; // a single one is only a failed node
-      if (isHopeless) throw new ConureError(`cannot use the nodes: ${server}: ${reason}`);
-      this.#leave(server);
-      if (attempt > this.#servers.length) await pause(100, 300);
-      if (this.#isClosed) throw new Unavailable(CLOSED);
-      if ((isUnknown && !mayRepeat) || performance.now() > deadline) throw new Unavailable(`${server}: ${reason}`);
-    }
+    checkOptions(options, 'query', 'headers', 'body', 'timeoutMs', 'retryForMs', 'stream', ...CALL);
+    const reply = await this.#cluster.request(method, path, options);
+    return resultOf(reply, Boolean(options.stream) && reply.status === 200);
   }
 
-  async #send(url: string, init: RequestInit, timeoutMs: number, isStream = false): Promise<Result> {
-    const attempt = new AbortController(), stop = () => attempt.abort(new Error('timed out')), parts: Uint8Array[] = [];
-    const all = {...init, redirect: 'manual' as const, signal: attempt.signal, dispatcher: this.#agent};
-    const timer = setTimeout(stop, timeoutMs);
-    this.#stops.add(stop);
-    const response = await fetch(url, all).finally(() => (clearTimeout(timer), this.#stops.delete(stop)));
-    if ((isStream && response.ok) || !response.body) return {response, text: ''};
-    for await (const bytes of this.#chunks(response, timeoutMs)) parts.push(bytes);
-    return {response, text: toText(new Uint8Array(await new Blob(parts as BlobPart[]).arrayBuffer()))};
-  }
-
-  /** The timeout applies to each silence, so a large body may take longer. */
-  async* #chunks(response: Response, timeoutMs: number): AsyncGenerator<Uint8Array> {
-    let isStopped = false;
-    const reader = response.body!.getReader(), stop = () => (isStopped = true, reader.cancel().catch(() => {}));
-    this.#stops.add(stop);
-    try {
-      for (;;) {
-        const timer = setTimeout(stop, timeoutMs), {value} = await reader.read().finally(() => clearTimeout(timer));
-        if (isStopped) throw new Error('timed out');
-        if (!value) return;
-        yield value;
-      }
-    } finally {
-      this.#stops.delete(stop);
-      stop();
-    }
-  }
-
-  /** Goes to the leader only if it is one of the servers, or a member with the same scheme. */
-  async #follow(server: string, location: string, headers: Headers): Promise<boolean> {
-    const leader = location.split('/').slice(0, 3).join('/'), scheme = server.slice(0, server.indexOf('//'));
-    if (!this.#servers.includes(leader)) {
-      const {response, text} = await this.#send(`${server}/raft/config`, {headers}, this.#timeoutMs);
-      const members: Json[] = response.status === 200 ? JSON.parse(text).servers : [];
-      if (!members.some((each) => each.http_url === leader) || !leader.startsWith(scheme)) return false;
-    }
-    this.#server = leader;
-    return true;
-  }
-
-  /** If several requests name the same failed server, they skip only that one. */
-  #leave(server: string): void {
-    for (let i = 0; i < this.#servers.length && this.#server === server; i++) {
-      this.#server = this.#servers[++this.#turn % this.#servers.length];
-    }
+  /** For a program that reads a stream from `request`, and finds that its node has failed. */
+  useNextServer(failed = this.#cluster.rotation.server): void {
+    this.#cluster.rotation.leave(failed);
   }
 }

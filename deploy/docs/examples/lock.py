@@ -7,10 +7,9 @@ import sys
 
 from cluster import db
 from conuredb import LockLost
+from former_names import RENEW_S, TTL_S, WAIT_S, Lock, acquire, http_errors, locked
 
-__all__ = ["LockLost", "append", "locked"]
-
-locked = db.lock
+__all__ = ["RENEW_S", "TTL_S", "WAIT_S", "Lock", "LockLost", "acquire", "append", "locked"]
 
 
 def append(key: str, line: str, fence: int) -> None:
@@ -20,11 +19,12 @@ def append(key: str, line: str, fence: int) -> None:
         if fence < journal["fence"]:
             raise LockLost("a later owner has written")
         return json.dumps({"fence": fence, "lines": [*journal["lines"], line]})
-    db.update(key, change)
+    with http_errors():
+        db.update(key, change)
 
 
 if __name__ == "__main__":
-    with locked(sys.argv[1]) as held:
+    with db.lock(sys.argv[1]) as held:
         print(held.fence, flush=True)
         for text in sys.stdin:
             held.check()

@@ -5,8 +5,8 @@ import {fileURLToPath} from 'node:url';
 import {db} from './cluster.ts';
 import {LockLost} from './conuredb.ts';
 
-export {type Lock, LockLost} from './conuredb.ts';
-export const locked = db.lock.bind(db);
+export {LockLost};
+export {Lock, locked} from './former_names.ts';
 
 /** The protected resource. It stores the highest token with its data, and rejects lower ones atomically. */
 async function append(key: string, line: string, fence: number): Promise<void> {
@@ -18,7 +18,7 @@ async function append(key: string, line: string, fence: number): Promise<void> {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  await locked(process.argv[2], async (lock) => {
+  await db.lock(process.argv[2], async (lock) => {
     console.log(String(lock.fence));
     for await (const line of createInterface({input: process.stdin})) {
       lock.check();

@@ -10,16 +10,23 @@ import time
 import conuredb
 
 db = conuredb.Client()
+config: dict[str, str] = {}  # the last valid configuration
 
 
 def observe(name: str) -> conuredb.Cache:
-    def show(config: conuredb.Cache) -> None:
+    def apply(cache: conuredb.Cache) -> None:
+        global config
+        float((cache.get("shop/discount") or "0").removesuffix("%"))  # raises ValueError for a typo
+        config = cache.snapshot()
         print(f"{name}: discount {config.get('shop/discount')}, leader {config.get('shop/leader')}", flush=True)
-    return db.cache("shop/", on_change=show)
+
+    def report(error: Exception) -> None:
+        print(f"{name}: ignoring an invalid configuration\n  {error}", flush=True)
+    return db.cache("shop/", on_change=apply, on_error=report)
 
 
 def lead(name: str) -> None:
-    with db.lock("shop/election", ttl=30) as lock:
+    with db.lock("shop/election", ttl=30, owner=name) as lock:
         db.put("shop/leader", name, lease=lock.lease)
         while True:
             lock.check()
@@ -28,7 +35,7 @@ def lead(name: str) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # so that it releases the lock
-    config = observe(sys.argv[1])
+    observe(sys.argv[1])
     while True:
         with contextlib.suppress(conuredb.LockLost, conuredb.Unavailable):
             lead(sys.argv[1])

@@ -7,10 +7,14 @@ const db = new Client(), name = process.argv[2];
 let isLeader = false, isStopping = false;
 process.on('SIGTERM', () => isLeader ? isStopping = true : process.exit()); // a leader first releases the lock
 
-await db.cache('shop/', (config) => {
-  const [discount, leader] = ['shop/discount', 'shop/leader'].map((key) => config.get(key) ?? 'None');
-  console.log(`${name}: discount ${discount}, leader ${leader}`);
-});
+let config = new Map<string, string>(); // the last valid configuration
+const shown = (key: string) => config.get(key) ?? 'None';
+await db.cache('shop/', (cache) => {
+  const discount = cache.get('shop/discount') ?? '0';
+  if (Number.isNaN(Number(discount.replace(/%$/, '')))) throw new Error(`${discount} is not a number`);
+  config = cache.snapshot();
+  console.log(`${name}: discount ${shown('shop/discount')}, leader ${shown('shop/leader')}`);
+}, {onError: (error) => console.log(`${name}: ignoring an invalid configuration\n  ${error}`)});
 while (!isStopping) {
   await db.lock('shop/election', async (lock) => {
     isLeader = true;
@@ -19,7 +23,7 @@ while (!isStopping) {
       lock.check();
       await sleep(1000); // do one piece of the leader's work here, and pass lock.fence along
     }
-  }, {ttlMs: 30_000}).catch((error) => {
+  }, {ttlMs: 30_000, owner: name}).catch((error) => {
     if (!(error instanceof LockLost || error instanceof Unavailable)) throw error;
   });
   isLeader = false;

@@ -347,12 +347,9 @@ class Connections(Secure):
             if os.fork():
                 os.wait()
             db.get("app/a")
-            try:
-                print(cache.get("app/a"), flush=True)
-            except conuredb.Error as error:
-                print(error, flush=True)"""
+            print(cache.get("app/a"), flush=True)"""
         output = subprocess.check_output([sys.executable, "-B", "-c", script], cwd=FOLDER.name, text=True)
-        self.assertEqual((output, relay.connections), ("the cache has stopped: the process has forked\nNone\n", 3))
+        self.assertEqual((output, relay.connections), ("None\nNone\n", 4))
 
 
 class Followers(Case):

@@ -1,0 +1,1062 @@
+"""A client for ConureDB. It needs Python 3.10 and requests. deploy/docs/clients.md is its manual.
+
+Keys and values are strings, stored as UTF-8. Other bytes appear as lone surrogates ("surrogateescape"), so they
+survive a round trip. Times are in seconds. Threads and forked processes may share a Client.
+
+The source of this file is deploy/clients/conuredb.py. SPDX-License-Identifier: MIT
+"""
+import base64
+import collections
+import contextlib
+import functools
+import itertools
+import json
+import logging
+import math
+import os
+import random
+import re
+import socket
+import sys
+import threading
+import time
+import urllib.parse
+import uuid
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar
+
+import requests
+import urllib3  # a dependency of requests
+
+__all__ = ["Cache", "Client", "Conflict", "Entry", "Error", "Lease", "Lock", "LockLost", "Page", "TxnResult",
+           "Unavailable", "Watch", "to_bytes"]
+
+Changes = dict[str, str | None]  # None: the key was deleted
+_T = TypeVar("_T")
+
+_HEARTBEAT_S = 2  # of an idle watch; after two missed ones, the node has failed
+_LOCK_POLL_S = 6  # a waiter then checks its node; longer than a node takes to reject a write
+_LOCK_WAITS_MAX = 1024  # a node accepts no more from one client
+_PROBE_S = 0.2  # between the attempts of a lane in which all nodes have failed
+_BURST_S = 3  # for this long, a queue may exceed its limit
+_DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honour an idempotency key
+_RETRIED = 307, 408, 502, 503, 504
+_REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
+_BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
+_CLOSED = "the client is closed"
+_UNSET: Any = object()
+_log = logging.getLogger("conuredb")
+
+
+# ---- errors and results ----
+
+class Error(RuntimeError):
+    def __init__(self, detail: str, status: int = 0) -> None:
+        super().__init__(detail)
+        self.status = status  # of the HTTP response, or 0
+
+
+class Conflict(Error):
+    """A condition does not hold, or another client has the lock. Nothing was changed."""
+
+
+class Unavailable(Error):
+    """No node has responded in time. A write may or may not be applied."""
+
+
+class LockLost(Error):
+    """The lease may have expired, so another client may hold its lock."""
+
+
+class Entry(NamedTuple):
+    key: str
+    value: str
+    revision: int
+
+
+class Page(list[Entry]):
+    revision: int  # of the store, for `at`
+    more: bool  # whether `limit` has left keys out
+
+
+class TxnResult(NamedTuple):
+    succeeded: bool
+    revision: int
+    entries: list[Entry | None]  # one for each get of the branch that was taken
+
+
+# ---- encodings ----
+
+def to_bytes(text: str | bytes) -> bytes:
+    return text if isinstance(text, bytes) else text.encode(errors="surrogateescape")
+
+
+def _text(fields: dict[str, Any], name: str) -> str:
+    if name in fields:
+        return str(fields[name])
+    return base64.b64decode(fields[f"{name}_base64"]).decode(errors="surrogateescape")
+
+
+def _entry(fields: dict[str, Any]) -> Entry:
+    return Entry(_text(fields, "key"), _text(fields, "value"), fields["revision"])
+
+
+def _encoded(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """A compare or an operation of a transaction, as JSON can carry it."""
+    encoded: dict[str, Any] = {}
+    for name, value in fields.items():
+        if name in ("key", "value"):
+            encoded[f"{name}_base64"] = base64.b64encode(to_bytes(value)).decode()
+        else:
+            encoded[name] = _encoded(value) if isinstance(value, Mapping) else value
+    return encoded
+
+
+def _duration(seconds: float | None) -> str | None:
+    return None if seconds is None else f"{math.ceil(seconds * 1000)}ms"
+
+
+def _condition(key: str | bytes, revision: int | None, entry: Entry | None) -> dict[str, str]:
+    """The headers for `if_revision` and `if_unchanged`."""
+    if entry is not _UNSET:
+        if revision is not None:
+            raise ValueError("if_unchanged cannot be combined with if_revision")
+        if entry is not None and to_bytes(entry.key) != to_bytes(key):
+            raise ValueError(f"if_unchanged must be the result of get({key!r}), but its key is {entry.key!r}")
+        revision = 0 if entry is None else entry.revision
+    if revision is None:
+        return {}
+    return {"If-Match": f'"{revision}"'} if revision else {"If-None-Match": "*"}
+
+
+def _problem(response: requests.Response) -> dict[str, Any]:
+    is_ours = response.headers.get("Content-Type") == "application/problem+json" and response.content
+    return dict(response.json()) if is_ours else {}
+
+
+def _checked(response: requests.Response) -> requests.Response:
+    if (status := response.status_code) != 200:
+        kind = Conflict if status in (409, 412) else Error
+        raise kind(f"{status}: {_problem(response).get('detail') or response.text[:200]}", status)
+    return response
+
+
+def _events(chunks: Iterable[bytes]) -> Iterator[dict[str, str]]:
+    """Parses server-sent events. The lines are split as bytes, because text would also be split at U+2028."""
+    event: dict[str, str] = {}
+    pieces: list[bytes] = []  # of the line that has begun
+    for chunk in chunks:
+        *line_ends, rest = chunk.split(b"\n")
+        for line_end in line_ends:
+            line, pieces = b"".join([*pieces, line_end]).decode(errors="replace"), []
+            if line:
+                name, _, value = line.partition(": ")
+                event[name] = value
+            else:
+                yield event
+                event = {}
+        pieces.append(rest)
+
+
+# ---- time limits and connections ----
+
+class _Deadline:
+    """An attempt that is cut short costs a connection. So none begins in the last moment, or a queue of calls that
+    are about to expire would never drain."""
+
+    def __init__(self, seconds: float) -> None:
+        if not (seconds < 1e8 or seconds == math.inf):
+            raise ValueError(f"deadline must be a number of seconds from now, but it is {seconds}")
+        self.end = time.monotonic() + seconds
+        self.last_start = self.end - min(seconds / 4, 0.5)
+
+    def left(self) -> float:
+        return self.end - time.monotonic()
+
+
+def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterator[bytes]:
+    """Reads the body. `timeout` gives the silence that is allowed before the next chunk."""
+    chunks = response.iter_content(1 << 16)
+    while (seconds := timeout()) > 0:
+        with contextlib.suppress(AttributeError):  # the connection is already released
+            response.raw.connection.sock.settimeout(seconds)
+        if (chunk := next(chunks, None)) is None:
+            return
+        yield chunk
+    raise requests.Timeout("timed out while reading the response")
+
+
+class _Rotation:
+    """The node that all calls use, until one of them finds that it has failed."""
+
+    def __init__(self, servers: list[str]) -> None:
+        self._count, self._cycle = len(servers), itertools.cycle(servers)
+        self.server = next(self._cycle)
+
+    def leave(self, server: str) -> None:
+        """If several calls name the same failed server, they skip only that one."""
+        for _ in range(self._count):
+            if self.server == server:
+                self.server = next(self._cycle)
+
+
+class _Lane:
+    """Limits the attempts of one kind of request, and queues the others in order. Once every node has failed, it
+    only lets one probe pass at a time, until one succeeds. So an outage causes few new connections."""
+
+    def __init__(self, servers: list[str], size: int, max_waiting: int) -> None:
+        self._servers, self._size, self._max_waiting = set(servers), size, max_waiting
+        self._mutex = threading.RLock()  # a signal handler may make a call
+        self._running: set[threading.Event] = set()
+        self._waiting = collections.OrderedDict[threading.Event, float]()  # until when each may be retried
+        self._failed: set[str] = set()  # since the last success
+        self._reason = ""  # of the last failure
+        self._busy_since = self._next_probe = 0.0
+        self._has_timer = False
+
+    @contextlib.contextmanager
+    def turn(self, retry_until: float, last_start: float) -> Iterator[None]:
+        waiter = threading.Event()
+        try:
+            self._enqueue(waiter, retry_until)
+            waiter.wait(min(last_start - time.monotonic(), threading.TIMEOUT_MAX))
+            if waiter not in self._running:
+                raise Unavailable(self._reason or "timed out while waiting for a free connection")
+            yield
+        finally:
+            with self._mutex:
+                self._waiting.pop(waiter, None)
+                self._running.discard(waiter)
+                self._admit()
+
+    def succeed(self) -> None:
+        with self._mutex:
+            self._failed.clear()
+            self._reason, self._next_probe = "", 0
+
+    def fail(self, server: str, reason: str) -> None:
+        with self._mutex:
+            self._failed.add(server)
+            self._reason = reason
+
+    def close(self) -> None:
+        with self._mutex:
+            self._failed.clear()
+            self._reason = _CLOSED
+            self._dismiss(math.inf)
+
+    def _enqueue(self, waiter: threading.Event, retry_until: float) -> None:
+        with self._mutex:
+            if not self._waiting:
+                self._busy_since = time.monotonic()
+            elif len(self._waiting) >= self._max_waiting and time.monotonic() > self._busy_since + _BURST_S:
+                raise Unavailable(f"too many calls are waiting; {self._reason or 'all connections are busy'}")
+            self._waiting[waiter] = retry_until
+            self._admit()
+
+    def _admit(self) -> None:
+        is_down, now = self._failed >= self._servers, time.monotonic()
+        while self._waiting and len(self._running) < self._size and not (is_down and now < self._next_probe):
+            waiter, _ = self._waiting.popitem(last=False)
+            self._running.add(waiter)
+            waiter.set()
+            if is_down:
+                self._next_probe = now + _PROBE_S
+        if is_down and self._waiting and not self._has_timer:
+            timer = threading.Timer(_PROBE_S, self._on_timer)
+            timer.daemon = self._has_timer = True
+            timer.start()
+
+    def _on_timer(self) -> None:
+        with self._mutex:
+            self._has_timer = False
+            self._admit()
+            if self._failed >= self._servers:
+                self._dismiss(time.monotonic())
+
+    def _dismiss(self, now: float) -> None:
+        for waiter in [waiter for waiter, retry_until in self._waiting.items() if retry_until <= now]:
+            del self._waiting[waiter]
+            waiter.set()
+
+
+def _lane_of(method: str, path: str, params: Any) -> str:
+    """One kind of request can hang while another works, and the renewal of a lease must not queue behind either."""
+    def has(name: str) -> bool:
+        return f"{name}=" in path or isinstance(params, Mapping) and bool(params.get(name))
+
+    if path.startswith("/watch"):
+        return "watches"
+    if method in ("GET", "HEAD"):
+        return "local" if path == "/whoami" or has("stale") else "reads"  # local: it needs no quorum
+    if path.startswith("/locks/") and has("wait"):
+        return "waits"
+    return "leases" if path.startswith("/leases/") or (method, path[:7]) == ("DELETE", "/locks/") else "writes"
+
+
+class _Connections:
+    """What a client has open in one process."""
+
+    def __init__(self, servers: list[str], max_connections: int, max_waiting: int) -> None:
+        sizes = dict.fromkeys(["reads", "local", "writes", "leases", "watches"], max_connections)
+        sizes["waits"] = _LOCK_WAITS_MAX
+        self.lanes = {name: _Lane(servers, size, max_waiting) for name, size in sizes.items()}
+        self.session = requests.Session()
+        for scheme in "http://", "https://":
+            adapter = requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=4 * max_connections)
+            self.session.mount(scheme, adapter)
+        self.streams: set[_Stream] = set()
+        self.leases: dict[int, _Renewed] = {}
+
+
+# ---- forks ----
+
+class _PerProcess(Generic[_T]):
+    """A value that each process creates for itself. It compares process ids, because uWSGI forks without telling
+    Python, and takes no lock, because a thread of the parent may have held that."""
+
+    def __init__(self, create: Callable[[], _T]) -> None:
+        self._create = create
+        self._values: dict[int, _T] = {}
+
+    def get(self) -> _T:
+        if (pid := os.getpid()) not in self._values:
+            self._values = {pid: self._values.setdefault(pid, self._create())}
+        return self._values[pid]
+
+
+_caches: set["Cache"] = set()  # that a forked process continues
+
+
+def _continue_caches() -> None:
+    """A program may use only `on_change`, so this cannot wait for the first read."""
+    for cache in _caches.copy():
+        cache._start()
+
+
+def _is_uwsgi_loading() -> bool:
+    """uWSGI will fork this process without the interpreter's lock, so a thread of ours could make a worker hang."""
+    uwsgi: Any = sys.modules.get("uwsgi")
+    if not hasattr(uwsgi, "worker_id") or threading.current_thread() is not threading.main_thread():
+        return False
+    return not uwsgi.worker_id() and uwsgi.masterpid() in (0, os.getpid())
+
+
+def _in_each_uwsgi_worker(function: Callable[[], None]) -> None:
+    uwsgi: Any = sys.modules["uwsgi"]
+    earlier_hook = getattr(uwsgi, "post_fork_hook", lambda: None)
+
+    def hook() -> None:
+        earlier_hook()
+        function()
+    uwsgi.post_fork_hook = hook
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_continue_caches)
+
+
+# ---- the client ----
+
+def _server_urls(servers: str | Iterable[str] | None) -> list[str]:
+    if servers is None:
+        servers = os.environ.get("CONURE_SERVERS")
+    if servers is None:  # the shell also takes host:port and :port
+        names = [name.strip() for name in (os.environ.get("CONURE_SERVER") or ":8081").split(",")]
+        servers = [name if "://" in name else "http://" + re.sub("^:", "localhost:", name) for name in names]
+    urls = [url.strip().rstrip("/") for url in (servers.split(",") if isinstance(servers, str) else servers)]
+    if not urls or not all(re.match(r"https?://[^/\s]", url) for url in urls):
+        raise ValueError(f"each server must be a URL such as https://10.0.0.1:8081, but they are {urls}")
+    return urls
+
+
+class Client(contextlib.AbstractContextManager["Client"]):
+    """Each call takes `deadline`: the seconds after which it raises Unavailable. The default is the client's."""
+
+    def __init__(self, servers: str | Iterable[str] | None = None, *, token: str | None = None, ca: str | None = None,
+                 cert: tuple[str, str] | None = None, timeout: float = 3, retry_for: float = 120,
+                 deadline: float | None = None, max_connections: int = 64, max_waiting: int = 10_000) -> None:
+        urls = _server_urls(servers)
+        if retry_for > 300:
+            raise ValueError("retry_for must be at most 300 s, because an idempotency key is forgotten later")
+        if min(max_connections, max_waiting) < 1:
+            raise ValueError("max_connections and max_waiting must be at least 1")
+        if not (ca or os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")):
+            ca = os.environ.get("CONURE_CACERT")
+        self._servers = urls
+        self._token = (os.environ.get("CONURE_TOKEN", "") if token is None else token).strip()
+        self._tls: dict[str, Any] = {"verify": ca or True, "cert": cert}  # the environment overrides a session's
+        self._timeout, self._retry_for = timeout, retry_for
+        self._default_deadline = math.inf if deadline is None else deadline
+        self._rotation = _Rotation(urls)
+        self._local_rotation = _Rotation(urls)  # it stays at a node that responds, also without a quorum
+        self._connections = _PerProcess(functools.partial(_Connections, urls, max_connections, max_waiting))
+        self._is_closed = False
+
+    def close(self) -> None:
+        """Ends the client's caches, watches, leases, retries and waits for locks, within seconds."""
+        self._is_closed = True
+        connections = self._connections.get()
+        for lane in connections.lanes.values():
+            lane.close()
+        for stream in connections.streams.copy():
+            stream.hang_up()
+        for lease in connections.leases.copy().values():
+            if isinstance(lease, Lease):
+                lease.close()
+        connections.session.close()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _deadline(self, seconds: float | None) -> _Deadline:
+        return _Deadline(self._default_deadline if seconds is None else seconds)
+
+    # ---- keys ----
+
+    def get(self, key: str | bytes, *, stale: bool = False, deadline: float | None = None) -> Entry | None:
+        """With `stale`, any node responds from its own copy, also without a quorum."""
+        fields = self._read(key, deadline, stale=stale or None)
+        return _entry(fields) if fields else None
+
+    def put(self, key: str | bytes, value: str | bytes, *, ttl: float | None = None, lease: int | None = None,
+            if_unchanged: Entry | None = _UNSET, if_revision: int | None = None, deadline: float | None = None) -> int:
+        """Returns the new revision. Without `ttl` or `lease`, the key is permanent. `if_unchanged` takes the result
+        of `get`, also None. Revision 0 is a missing key."""
+        try:
+            return self._put(key, value, _condition(key, if_revision, if_unchanged), deadline, ttl=ttl, lease=lease)
+        except LockLost:
+            if held := self._connections.get().leases.get(lease or 0):
+                held._has_reported_loss = True
+            raise
+
+    def delete(self, key: str | bytes, *, if_unchanged: Entry | None = _UNSET, if_revision: int | None = None,
+               deadline: float | None = None) -> None:
+        headers = _condition(key, if_revision, if_unchanged)
+        _checked(self.request("DELETE", "/kv", headers=headers, params={"key": to_bytes(key)}, deadline=deadline))
+
+    def delete_prefix(self, prefix: str | bytes, *, deadline: float | None = None) -> int:
+        """Deletes the keys in one revision, and returns their number."""
+        response = self.request("DELETE", "/kv", params={"prefix": to_bytes(prefix)}, deadline=deadline)
+        return int(_checked(response).json()["deleted"])
+
+    def scan(self, prefix: str | bytes, *, after: str | bytes | None = None, limit: int | None = None,
+             at: int | None = None, stale: bool = False, deadline: float | None = None) -> Page:
+        """The keys in order, all at one revision. Further pages take the first page's revision as `at`."""
+        keys, summary = self._range(deadline, prefix=to_bytes(prefix), after=after and to_bytes(after), limit=limit,
+                                    at=at, stale=(stale and at is None) or None)
+        page = Page(map(_entry, keys))
+        page.revision, page.more = summary["revision"], summary["more"]
+        return page
+
+    def txn(self, compares: Sequence[Mapping[str, Any]] = (), then: Sequence[Mapping[str, Any]] = (),
+            otherwise: Sequence[Mapping[str, Any]] = (), *, deadline: float | None = None) -> TxnResult:
+        """The elements are those of POST /txn, such as {"key": K, "revision": N} and {"delete": {"key": K}}."""
+        lists = {"if": compares, "then": then, "else": otherwise}
+        body = {name: [*map(_encoded, elements)] for name, elements in lists.items()}
+        only_reads = all("get" in step for step in (*body["then"], *body["else"]))
+        headers = {"Idempotency-Key": None} if only_reads else {}  # such a result need not be remembered
+        result = _checked(self.request("POST", "/txn", headers=headers, json=body, deadline=deadline)).json()
+        entries = [_entry(get) if get["exists"] else None for step in result["results"] if (get := step.get("get"))]
+        return TxnResult(result["succeeded"], result["revision"], entries)
+
+    def update(self, key: str | bytes, change: Callable[[str | None], str | None], *, ttl: float | None = None,
+               deadline: float | None = None) -> str | None:
+        """Stores change(value) exactly once, and returns it. `change` runs again after a conflict. None stands for a
+        missing key, in both directions. Without `ttl`, the key keeps its expiry."""
+        limit, pause = self._deadline(deadline), 0.005
+        retry_until = min(time.monotonic() + self._retry_for, limit.last_start)
+        while True:
+            old = self._read(key, limit.left())
+            value = change(_text(old, "value") if old else None)
+            revision = old.get("revision", 0)
+            try:
+                if value is not None and ttl is None and "lease" in old:
+                    self._put_with_same_expiry(key, value, old["lease"], revision, limit)
+                elif value is not None:
+                    self.put(key, value, ttl=ttl, if_revision=revision, deadline=limit.left())
+                elif old:
+                    self.delete(key, if_revision=revision, deadline=limit.left())
+                return value
+            except Conflict:
+                pause = min(2 * pause, 0.5)
+                if time.monotonic() + pause > retry_until:
+                    raise
+            time.sleep(random.uniform(0, pause))
+
+    def _put(self, key: str | bytes, value: str | bytes, headers: dict[str, str], deadline: float | None, *,
+             ttl: float | None = None, lease: int | None = None) -> int:
+        params = {"key": to_bytes(key), "ttl": _duration(ttl), "lease": lease}
+        response = self.request("PUT", "/kv", headers=headers, params=params, data=to_bytes(value), deadline=deadline)
+        if lease and response.status_code == 404:
+            raise LockLost(_problem(response).get("detail", "no such lease"), 404)
+        return int(_checked(response).headers["X-Conure-Revision"])
+
+    def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int, limit: _Deadline) -> None:
+        headers = _condition(key, revision, _UNSET)
+        try:
+            self._put(key, value, headers, limit.left(), lease=lease)
+        except LockLost:  # or it is the private lease of a key with a TTL, which no write can name
+            response = self.request("GET", f"/leases/{lease}", deadline=limit.left())
+            remaining = 0 if response.status_code == 404 else _checked(response).json()["remaining_s"]
+            if remaining < 1:  # the shortest TTL, with which frequent updates would keep the key forever
+                raise Conflict("the key is about to expire") from None
+            self._put(key, value, headers, limit.left(), ttl=remaining)
+
+    def _read(self, key: str | bytes, deadline: float | None, **params: Any) -> dict[str, Any]:
+        """A range also shows the lease, and a 404 from a wrong URL does not look like a missing key."""
+        keys, _ = self._range(deadline, start=to_bytes(key), end=to_bytes(key) + b"\0", leases=True, **params)
+        return keys[0] if keys else {}
+
+    def _range(self, deadline: float | None, **params: Any) -> tuple[list[dict[str, Any]], dict[str, Any]]:
+        response = _checked(self.request("GET", "/kv", params=params, deadline=deadline))
+        *keys, summary = map(json.loads, response.content.splitlines())
+        if "count" not in summary:
+            raise Unavailable(f"the scan was cut short: {summary.get('detail')}")
+        return keys, summary
+
+    # ---- watches ----
+
+    def cache(self, prefix: str | bytes, on_change: Callable[["Cache"], object] = lambda _: None, *,
+              on_error: Callable[[Exception], object] | None = None, deadline: float | None = None) -> "Cache":
+        """Waits for the keys under the prefix. A thread then keeps them current, and calls `on_change`. If that
+        raises, so do the cache's reads until the next change, unless there is `on_error`."""
+        return Cache(self, prefix, on_change, on_error, deadline)
+
+    def watch(self, prefix: str | bytes, *, deadline: float | None = None) -> "Watch":
+        """Yields all keys under the prefix, and then the changes of each revision. An outage only delays them. If the
+        history has lost some, it yields all keys again, and those that were deleted. `deadline` is for the first."""
+        return Watch(_Stream(self, prefix), deadline)
+
+    # ---- leases and locks ----
+
+    def lease(self, ttl: float = 30, *, deadline: float | None = None) -> "Lease":
+        """Creates a lease, and renews it in a thread until it is closed."""
+        limit = self._deadline(deadline)
+        while not self._is_closed:
+            sent = time.monotonic()
+            response = self.request("POST", "/leases", params={"ttl": _duration(ttl)}, deadline=limit.left())
+            lease = Lease(self, _checked(response).json()["id"], ttl)
+            if lease._begin(sent, limit):
+                lease._start_renewals()
+                return lease
+        raise Error(_CLOSED)
+
+    @contextlib.contextmanager
+    def lock(self, name: str | bytes, *, ttl: float = 30, wait: float = math.inf, owner: str | None = None,
+             deadline: float | None = None) -> Iterator["Lock"]:
+        """Waits for the lock, renews its lease in a thread, and releases it at the end of the block. That raises
+        LockLost if the lock was lost in the block, and no call has said so. `owner` is a name for people.
+        The client's deadline counts from the end of `wait`."""
+        path = "/locks/" + urllib.parse.quote(to_bytes(name), safe="").replace(".", "%2E")
+        owner = f"{socket.gethostname()} pid {os.getpid()}" if owner is None else owner
+        limit = _Deadline(max(wait, 0) + self._default_deadline if deadline is None else deadline)
+        wait_until = time.monotonic() + wait if deadline is None else min(time.monotonic() + wait, limit.last_start)
+        lock = self._acquire(path, ttl, owner, wait_until if wait > 0 else None, limit)
+        try:
+            if self._is_closed:
+                raise Error(_CLOSED)
+            lock._start_renewals()
+            yield lock
+        finally:
+            was_lost = lock._release(f"{path}?lease={lock.lease}", deadline)
+        if was_lost and not lock._has_reported_loss:
+            raise LockLost("the lock was lost before the end of its block, so another client may have held it")
+
+    def _acquire(self, path: str, ttl: float, owner: str, wait_until: float | None, limit: _Deadline) -> "Lock":
+        """A node that waits is as silent as a failed one. So this hangs up regularly, checks the node, and asks
+        again. The idempotency key keeps its place in the queue."""
+        key, sent = str(uuid.uuid4()), time.monotonic()
+        while not self._is_closed:
+            wait = None if wait_until is None else min(max(wait_until - time.monotonic(), 0.001), 60)
+            is_last = (wait or 0) < _LOCK_POLL_S
+            params = {"ttl": _duration(ttl), "wait": _duration(wait), "client": owner}
+            try:
+                response = self.request("POST", path, params=params, headers={"Idempotency-Key": key},
+                                        timeout=(wait or 0) + self._timeout if is_last else _LOCK_POLL_S,
+                                        retry_for=None if is_last else 1, deadline=limit.left())
+            except Unavailable:
+                if is_last:
+                    raise
+                self.request("GET", "/whoami", deadline=limit.left())  # the wait goes on while any node responds
+                continue
+            if response.status_code != 410:
+                granted = _checked(response).json()
+                lock = Lock(self, granted["fence"], granted["lease"], ttl)
+                if lock._begin(sent, limit):
+                    return lock
+            key, sent = str(uuid.uuid4()), time.monotonic()  # the lease has expired
+        raise Error(_CLOSED)
+
+    # ---- requests ----
+
+    def request(self, method: str, path: str, *, headers: Mapping[str, str | None] | None = None,
+                timeout: float | None = None, retry_for: float | None = None, deadline: float | None = None,
+                **options: Any) -> requests.Response:
+        """Any request of the HTTP API, with the options of requests. Returns the first response that is final."""
+        options["headers"] = {"Idempotency-Key": None if method == "GET" else str(uuid.uuid4()), **(headers or {})}
+        call = _Call(self, method, path, options, timeout or self._timeout, self._deadline(deadline))
+        return call.run(retry_for or self._retry_for)
+
+    def use_next_server(self, failed: str | None = None) -> None:
+        """For a program that reads a stream from `request`, and finds that its node has failed."""
+        self._rotation.leave(failed or self._rotation.server)
+
+    def _send(self, method: str, url: str, timeout: float, limit: _Deadline, **options: Any) -> requests.Response:
+        if (left := limit.left()) <= 0:
+            raise requests.ConnectTimeout("timed out")
+        timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
+        settings: dict[str, Any] = self._tls | options | {"timeout": timeouts, "stream": True}
+        response = self._connections.get().session.request(method, url, allow_redirects=False, auth=self._authorize,
+                                                           **settings)
+        if not (options.get("stream") and response.status_code == 200):
+            with response:
+                response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
+        return response
+
+    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+        """A plain header would lose against ~/.netrc."""
+        if self._token:
+            request.headers["Authorization"] = f"Bearer {self._token}"
+        return request
+
+
+class _Call:
+    """The attempts of one request."""
+
+    def __init__(self, client: Client, method: str, path: str, options: dict[str, Any], timeout: float,
+                 limit: _Deadline) -> None:
+        self._client, self._method, self._path, self._options = client, method, path, options
+        self._timeout, self._limit = timeout, limit
+        self._kind = _lane_of(method, path, options.get("params"))
+        self._lane = client._connections.get().lanes[self._kind]
+        self._rotation = client._local_rotation if self._kind == "local" else client._rotation
+        self._misconfigured: set[str] = set()
+        self._is_unknown = False  # whether an earlier attempt was applied
+
+    def run(self, retry_for: float) -> requests.Response:
+        if self._limit.left() <= 0:
+            raise Unavailable("the deadline has passed")
+        servers = len(self._client._servers)
+        may_repeat = self._method in ("GET", "HEAD") or _DEDUPLICATED.match(self._path)
+        retry_until = min(time.monotonic() + retry_for, self._limit.last_start)
+        attempts = 0
+        while True:
+            with self._lane.turn(retry_until, self._limit.last_start):
+                outcome = self._attempt(self._rotation.server)
+            if not isinstance(outcome, str):
+                return outcome
+            if len(self._misconfigured) > servers / 2:  # a single one is only a failed node
+                raise Error(f"cannot use the nodes: {outcome}")
+            if self._is_unknown and not may_repeat or self._client._is_closed:
+                raise Unavailable(outcome)
+            if (attempts := attempts + 1) > servers:
+                time.sleep(max(min(random.uniform(0.1, 0.3), retry_until - time.monotonic()), 0))
+            if time.monotonic() >= retry_until:
+                raise Unavailable(outcome)
+
+    def _attempt(self, server: str) -> requests.Response | str:
+        """Returns a final response, or the reason why there is none."""
+        try:
+            response = self._client._send(self._method, server + self._path, self._timeout, self._limit,
+                                          **self._options)
+            status = response.status_code
+            leader = response.headers.get("Location") or _problem(response).get("leader_url") or ""
+            if status not in _RETRIED and not (status == 409 and leader):
+                return self._accept(response)
+            self._is_unknown |= status in (502, 504)
+            if status in (307, 409) and not self._follow(server, leader):
+                return self._avoid(server, f"it redirects to {leader}, which is not a member")
+            return self._fail(server, f"{status}: {response.text[:200].strip()}")
+        except requests.RequestException as error:
+            if isinstance(error, ValueError):  # the request itself is invalid
+                raise
+            return self._judge(server, error)
+
+    def _accept(self, response: requests.Response) -> requests.Response:
+        self._lane.succeed()
+        if self._is_unknown and self._method != "GET" and response.status_code in _REFUSALS:
+            raise Unavailable(f"the outcome is unknown, and the retry was refused: {response.text}",
+                              response.status_code)
+        return response
+
+    def _judge(self, server: str, error: requests.RequestException) -> str:
+        reason = str(error)
+        self._is_unknown |= not re.search("NewConnection|ConnectTimeout", reason)
+        if isinstance(error, requests.exceptions.SSLError) and _BAD_TLS.search(reason):
+            return self._avoid(server, "TLS has failed; does the first of `ca`, REQUESTS_CA_BUNDLE and CONURE_CACERT "
+                                       f"that is set name their CA? {reason}")
+        if "timed out" in reason:
+            if self._kind == "waits" and self._timeout >= _LOCK_POLL_S and self._responds(server):
+                self._lane.succeed()
+                return f"{server}: another client has the lock"
+            self._timeout *= 1.3  # perhaps the link is slow
+        return self._fail(server, reason)
+
+    def _fail(self, server: str, reason: str) -> str:
+        self._rotation.leave(server)
+        self._lane.fail(server, f"{server}: {reason}")
+        return f"{server}: {reason}"
+
+    def _avoid(self, server: str, reason: str) -> str:
+        """A wrong setting is no outage: each call reports it at once."""
+        self._rotation.leave(server)
+        self._misconfigured.add(server)
+        return f"{server}: {reason}"
+
+    def _responds(self, server: str) -> bool:
+        try:
+            return self._client._send("GET", server + "/whoami", 1, self._limit).status_code == 200
+        except requests.RequestException:
+            return False
+
+    def _follow(self, server: str, location: str) -> bool:
+        """Goes to the leader only if it is one of the servers, or a member with the same scheme."""
+        leader = "/".join(location.split("/")[:3])
+        if leader not in self._client._servers:
+            config = self._client._send("GET", server + "/raft/config", self._client._timeout, self._limit)
+            members = config.json()["servers"] if config.status_code == 200 else []
+            if leader not in (each["http_url"] for each in members) or leader.split(":")[0] != server.split(":")[0]:
+                return False
+        self._rotation.server = leader
+        return True
+
+
+# ---- watches and caches ----
+
+class _Stream:
+    """The connection of a watch, which it replaces after each failure."""
+
+    def __init__(self, client: Client, prefix: str | bytes, known_keys: Iterable[str] | None = None) -> None:
+        """With `known_keys`, it continues another watch."""
+        self._client, self._prefix = client, to_bytes(prefix)
+        self._keys, self._last_id = set(known_keys or ()), "0"
+        self._may_fail, self._is_first = known_keys is None, True
+        self._limit = _Deadline(math.inf)
+        self._socket: socket.socket | None = None
+        self._pid = 0  # of the process that has connected
+        self._is_interrupted = self.is_closed = False
+
+    def changes(self, deadline: float | None) -> Generator[Changes, None, None]:
+        if self._may_fail:
+            self._limit = self._client._deadline(deadline)
+        retry_until = min(time.monotonic() + self._client._retry_for, self._limit.last_start)
+        while not self._has_ended():
+            server = ""
+            try:
+                with self._connect() as chunks:
+                    server = self._client._rotation.server
+                    yield from self._revisions(_events(chunks))
+            except (Error, requests.RequestException) as error:
+                if self._has_ended():
+                    break
+                if not self._outlasts(error, retry_until):
+                    raise
+                if not self._may_fail and not self._is_interrupted:
+                    _log.warning("resuming after: %s", error)
+                self._is_interrupted = True
+            if not self._has_ended():
+                self._client._rotation.leave(server)
+                time.sleep(max(min(random.uniform(0.1, 0.3), self._limit.left()), 0))
+        if not self.is_closed:
+            raise Error(_CLOSED)
+
+    def hang_up(self) -> None:
+        """Wakes the thread that reads. After a fork, the connection is the parent's."""
+        if self._pid == os.getpid() and (connection := self._socket):
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+
+    def _has_ended(self) -> bool:
+        return self.is_closed or self._client._is_closed
+
+    def _outlasts(self, error: Exception, retry_until: float) -> bool:
+        """Once the program has the keys, only a refusal of this very request ends the watch."""
+        if not isinstance(error, Error):
+            return True
+        if self._may_fail:
+            return isinstance(error, Unavailable) and time.monotonic() + 0.3 < retry_until
+        return error.status == 429 or not 400 <= error.status < 500
+
+    @contextlib.contextmanager
+    def _connect(self) -> Iterator[Iterator[bytes]]:
+        client, timeout = self._client, max(self._client._timeout, 2 * _HEARTBEAT_S)
+        headers = {"Last-Event-ID": self._last_id, "X-Conure-Heartbeat": str(_HEARTBEAT_S)}
+        retry_for = min(client._retry_for, 1)  # so that it notices `close`
+        response = client.request("GET", "/watch", params={"prefix": self._prefix, "initial": True}, headers=headers,
+                                  stream=True, timeout=timeout, retry_for=retry_for, deadline=self._limit.left())
+        streams = client._connections.get().streams
+        with _checked(response), socket.fromfd(response.raw.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
+            self._socket, self._pid = copy, os.getpid()
+            streams.add(self)
+            try:
+                yield _chunks(response, lambda: 0 if self._has_ended() else min(timeout, self._limit.left()))
+            finally:
+                streams.discard(self)
+                self.hang_up()  # a forked process may have a copy of the socket
+
+    def _revisions(self, events: Iterator[dict[str, str]]) -> Iterator[Changes]:
+        changes: Changes = {}
+        for event in events:
+            kind = event.get("event")
+            if kind == "reset":
+                changes, self._last_id = dict.fromkeys(self._keys), "0"
+                continue
+            if kind in ("put", "delete"):
+                fields = json.loads(event["data"])
+                changes[_text(fields, "key")] = _text(fields, "value") if kind == "put" else None
+            if not event.get("id", "").isdigit():  # an id such as 12.3 is inside a transaction
+                continue
+            for key, value in changes.items():
+                (self._keys.discard if value is None else self._keys.add)(key)
+            self._last_id, self._limit = event["id"], _Deadline(math.inf)
+            self._may_fail = self._is_interrupted = False
+            if changes or self._is_first:
+                self._is_first = False
+                yield changes
+            if self._has_ended() or self._pid != os.getpid():
+                return
+            changes = {}
+
+
+class Watch(Iterator[Changes], contextlib.AbstractContextManager["Watch"]):
+    def __init__(self, stream: _Stream, deadline: float | None = None) -> None:
+        self._stream, self._changes = stream, stream.changes(deadline)
+
+    def __next__(self) -> Changes:
+        return next(self._changes)
+
+    def close(self) -> None:
+        """Frees the connection. A loop over the watch ends, also in another thread."""
+        self._stream.is_closed = True
+        self._stream.hang_up()
+        with contextlib.suppress(ValueError):  # another thread is in it
+            self._changes.close()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class _Follower:
+    """What keeps a cache current in one process."""
+
+    def __init__(self) -> None:
+        self.mutex = threading.Lock()  # for the values
+        self.starting = threading.RLock()  # on_change reads the cache meanwhile
+        self.is_starting = self.has_started = False
+        self.has_notified = threading.Event()
+        self.watch: Watch | None = None
+
+
+class Cache(contextlib.AbstractContextManager["Cache"]):
+    """During an outage, it has the last state. If it can no longer follow, each read raises an Error. A forked
+    process lists the keys again, and has a thread of its own."""
+
+    def __init__(self, client: Client, prefix: str | bytes, on_change: Callable[["Cache"], object],
+                 on_error: Callable[[Exception], object] | None, deadline: float | None) -> None:
+        if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
+            raise Error("a cache needs a thread: start uWSGI with --enable-threads")
+        self._client, self._prefix, self._on_change, self._on_error = client, prefix, on_change, on_error
+        watch = client.watch(prefix, deadline=deadline)
+        self._values = {key: value for key, value in next(watch).items() if value is not None}
+        self._follower = _PerProcess(_Follower)
+        self._must_notify = True  # on_change has not seen these values
+        self._failure = ""  # of on_change; the next change clears it
+        self._end = ""  # why it has stopped permanently
+        if _is_uwsgi_loading():
+            watch.close()
+            self._notify()
+            _in_each_uwsgi_worker(self._start_late)
+        else:
+            self._start(watch)
+            self._follower.get().has_notified.wait(client._timeout)  # on_change may itself wait for the caller
+
+    def get(self, key: str) -> str | None:
+        with self._checked_mutex():
+            return self._values.get(key)
+
+    def snapshot(self) -> dict[str, str]:
+        """A copy of all keys at one revision."""
+        with self._checked_mutex():
+            return dict(self._values)
+
+    def close(self) -> None:
+        """Ends the thread, and frees the connection."""
+        self._end = self._end or "it is closed"
+        _caches.discard(self)
+        if watch := self._follower.get().watch:
+            watch.close()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _checked_mutex(self) -> threading.Lock:
+        follower = self._follower.get()
+        if not follower.has_started and not _is_uwsgi_loading():
+            self._start_late()
+        if reason := self._end or self._failure:
+            raise Error(f"the cache has stopped: {reason}")
+        return follower.mutex
+
+    def _start(self, watch: Watch | None = None) -> None:
+        follower = self._follower.get()
+        follower.watch = watch or Watch(_Stream(self._client, self._prefix, self._values))
+        follower.has_started = True
+        _caches.add(self)
+        threading.Thread(target=self._follow, args=[follower.watch, watch is None], name="conuredb cache",
+                         daemon=True).start()
+
+    def _start_late(self) -> None:
+        """The inherited values may be days old. A stale read renews them, also without a quorum."""
+        follower = self._follower.get()
+        with follower.starting:
+            if follower.is_starting or follower.has_started or self._end:
+                return
+            follower.is_starting = True
+            try:
+                page = self._client.scan(self._prefix, stale=True, deadline=2 * self._client._timeout)
+                self._replace({entry.key: entry.value for entry in page})
+                self._notify()
+            except Error as error:
+                _log.warning("the cache begins with the values of the parent process: %s", error)
+            finally:
+                self._start()
+
+    def _follow(self, watch: Watch, is_continued: bool) -> None:
+        try:
+            self._notify()
+            self._follower.get().has_notified.set()
+            for changes in watch:
+                if is_continued:  # these are all keys
+                    self._replace({key: value for key, value in changes.items() if value is not None})
+                else:
+                    self._apply(changes)
+                is_continued = False
+                self._notify()
+        except Exception as error:
+            self._end = repr(error)
+            if str(error) != _CLOSED and not self._report(error):
+                _log.exception("the cache has stopped")
+        finally:
+            self.close()
+
+    def _replace(self, values: dict[str, str]) -> None:
+        self._must_notify |= values != self._values
+        self._values = values
+
+    def _apply(self, changes: Changes) -> None:
+        self._must_notify = True
+        with self._follower.get().mutex:
+            for key, value in changes.items():
+                if value is None:
+                    self._values.pop(key, None)
+                else:
+                    self._values[key] = value
+
+    def _notify(self) -> None:
+        if not self._must_notify or self._end:
+            return
+        self._failure = ""
+        try:
+            self._on_change(self)
+        except Exception as error:
+            if not self._end and not self._report(error):
+                self._failure = f"on_change has raised {error!r}; it resumes with the next change"
+                _log.exception("the cache has stopped until the next change")
+        self._must_notify = False
+
+    def _report(self, error: Exception) -> bool:
+        """Returns whether the program has handled the error."""
+        try:
+            if self._on_error:
+                self._on_error(error)
+                return True
+        except Exception:
+            _log.exception("on_error has failed")
+        return False
+
+
+# ---- leases and locks ----
+
+class _Renewed:
+    """A lease that a thread renews. It belongs to the process that has created it."""
+
+    def __init__(self, client: Client, lease: int, ttl: float) -> None:
+        self._client, self._id, self._ttl, self._pid = client, lease, ttl, os.getpid()
+        self.valid_until = 0.0  # on the clock of time.monotonic
+        self._has_ended = threading.Event()
+        self._has_reported_loss = False
+
+    def check(self) -> None:
+        """The process may still be paused after this check. Only a fencing token protects against that."""
+        if self._pid != os.getpid():
+            raise LockLost("the lease belongs to the parent process")
+        if self._has_ended.is_set() or time.monotonic() >= self.valid_until:
+            self._has_reported_loss = True
+            raise LockLost("the lease may have expired")
+
+    def renew(self, *, deadline: float | None = None) -> bool:
+        """Renews the lease now, and returns whether it still exists."""
+        sent = time.monotonic()  # the TTL counts from here, because the response may be late
+        response = self._client.request("POST", f"/leases/{self._id}", timeout=min(self._ttl / 5, 3), deadline=deadline)
+        if response.status_code == 404:
+            self.valid_until = 0
+            return False
+        self.valid_until, self._has_reported_loss = sent + _checked(response).json()["ttl_s"], False
+        return True
+
+    def _begin(self, sent: float, limit: _Deadline) -> bool:
+        """The lease was granted at some time after `sent`. Returns whether it still exists."""
+        self.valid_until = sent + self._ttl
+        return time.monotonic() < sent + self._ttl / 10 or self.renew(deadline=limit.left())
+
+    def _start_renewals(self) -> None:
+        self._client._connections.get().leases[self._id] = self
+        threading.Thread(target=self._keep_alive, name="conuredb lease", daemon=True).start()
+
+    def _keep_alive(self) -> None:
+        while not self._has_ended.wait(self._ttl / 10):
+            try:
+                is_lost = not self.renew(deadline=math.inf)
+            except Error as error:
+                is_lost = error.status in (401, 403) and time.monotonic() >= self.valid_until
+            if is_lost:
+                self._has_ended.set()
+
+    def _release(self, path: str, deadline: float | None) -> bool:
+        """Returns whether the lease was lost before. If no node responds, it expires, and the clock decides."""
+        if self._pid != os.getpid():
+            return False
+        valid_until, ended = self.valid_until, time.monotonic()
+        self._has_ended.set()
+        self._client._connections.get().leases.pop(self._id, None)
+        status = 0
+        with contextlib.suppress(Error):
+            retry_for = min(self._ttl, self._client._retry_for)
+            status = self._client.request("DELETE", path, retry_for=retry_for, deadline=deadline).status_code
+        was_revoked = status == 404 and time.monotonic() < valid_until
+        return was_revoked or (status != 200 and ended >= valid_until)
+
+
+class Lease(_Renewed, contextlib.AbstractContextManager["Lease"]):
+    @property
+    def id(self) -> int:
+        return self._id
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Waits until the lease is lost or closed, and returns whether it is. An outage alone is no loss."""
+        return self._pid != os.getpid() or self._has_ended.wait(timeout)
+
+    def close(self, *, deadline: float | None = None) -> None:
+        """Revokes the lease, which deletes its keys."""
+        if self._id in self._client._connections.get().leases:
+            self._release(f"/leases/{self._id}", deadline)
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Lock(_Renewed):
+    def __init__(self, client: Client, fence: int, lease: int, ttl: float) -> None:
+        super().__init__(client, lease, ttl)
+        self.fence, self.lease = fence, lease
