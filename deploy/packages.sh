@@ -49,7 +49,7 @@ select_group() {
         install bind9-dnsutils python3-etcd python3-etcd3 python3-etcd3gw python3-tooz python3-testtools python3-fixtures strace tzdata
         has npm || install npm # other builds of Node.js include it, and conflict with Debian's
         unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
-    pip) install git python3-pip python3-venv python3-hatchling python3-requests mypy ;;
+    pip) install git python3-pip python3-venv python3-build python3-hatchling python3-requests mypy ;;
     kubernetes)
         install containernetworking-plugins buildah debootstrap nftables psmisc
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's
