@@ -50,6 +50,7 @@ select_group() {
         has npm || install npm # other builds of Node.js include it, and conflict with Debian's
         unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
     pip) install git python3-pip python3-venv python3-build python3-hatchling python3-requests mypy ;;
+    web) install gunicorn uwsgi-core uwsgi-plugin-python3 python3-requests node-typescript ;;
     kubernetes)
         install containernetworking-plugins buildah debootstrap nftables psmisc
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's
