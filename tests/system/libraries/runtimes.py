@@ -1,0 +1,149 @@
+#!/usr/bin/python3
+"""The installed npm package in each JavaScript runtime, against a node with mTLS, and its types in strict projects.
+
+usage: runtimes.py BUILD [TEST...]
+
+Each runtime runs runtime_program.js, and must then exit by itself. The package is that of the working tree.
+"""
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from etcd_compat.programs import install
+from support.lib.node import STABLE_LEADER, Node
+from support.lib.pki import Pki
+from support.lib.relay import Relay
+from support.lib.testing import run_tests
+from support.lib.timing import PATIENCE_S
+
+HERE = pathlib.Path(__file__).resolve().parent
+CLIENTS = HERE.parents[2] / "deploy/clients"
+BUILD = os.path.abspath(sys.argv[1])
+TOOLS = "jest@30.5.2", "undici@8.14.1", "typescript@5.9.3", "@types/node@20.19.0"
+OLDEST, NEWEST = "nodejs=20", "nodejs"
+STRICT = "--noEmit --strict --noUncheckedIndexedAccess --exactOptionalPropertyTypes --target es2022".split()
+IMPORT = "import * as conuredb from 'conuredb';\nimport program from './program.cjs';\nawait program(conuredb);\n"
+REQUIRE = "require('./program.cjs')(require('conuredb'))"
+USE = """
+import {Client, type Entry} from 'conuredb';
+
+export async function use(token: string | undefined): Promise<Entry | undefined> {
+  using db = new Client({token});
+  using cache = await db.cache('config/');
+  await using lease = await db.lease({ttlMs: 10_000});
+  await db.put('key', cache.get('config/key') ?? '', {lease: lease.id, ifUnchanged: await db.get('key')});
+  // @ts-expect-error: without the package's types, this would compile
+  await db.put('key', 'value', {ttl: 60});
+  return db.get('key');
+}
+"""
+FILES = {
+    "package.json": "{}",
+    "import.mjs": IMPORT,
+    "undici.mjs": "import 'undici';\n" + IMPORT,
+    "require.cjs": REQUIRE,
+    "jest.test.js": f"test('the client', () => {REQUIRE}, {PATIENCE_S * 1000});",
+    "use.ts": USE, "use.cts": USE, "use.mts": USE,
+}
+
+
+def program(package, name):
+    install.provide(BUILD, [install.conda(package, name)])
+    return shutil.which(name)
+
+
+class Runtimes(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="conure-")))
+        install.provide(BUILD, [install.conda(NEWEST, "node"), install.npm(*TOOLS)])
+        cls.tools = pathlib.Path(os.environ.pop("NODE_PATH"))
+        for name, text in FILES.items():
+            (folder / name).write_text(text)
+        shutil.copy(HERE / "runtime_program.js", folder / "program.cjs")
+        shutil.copytree(CLIENTS, folder / "source", ignore=shutil.ignore_patterns("build", "dist"))
+        subprocess.run('npm install --no-audit --no-fund "./$(npm pack --silent ./source)"', shell=True, cwd=folder,
+                       check=True)
+        shutil.move(folder / "source/conuredb.ts", folder)
+        shutil.rmtree(folder / "source")
+        (folder / "node_modules/undici").symlink_to(cls.tools / "undici")
+        cls.pki = Pki(folder, ["127.0.0.1"])
+        cls.other_ca = cls.pki.issue("other-ca")[0]
+
+    def output_of(self, *command):
+        done = subprocess.run(command, cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=PATIENCE_S, env=os.environ | {"DENO_NO_UPDATE_CHECK": "1", "DO_NOT_TRACK": "1"})
+        self.assertEqual(done.returncode, 0, done.stdout)
+        return done.stdout
+
+    def check(self, runtime, *arguments):
+        """The clients' timeouts are longer than the test waits, so a request that is left over fails it."""
+        print(self.output_of(runtime, "--version"), end="", flush=True)
+        node = self.enterContext(Node(BUILD, *STABLE_LEADER, has_etcd=False, pki=self.pki))
+        relay = self.enterContext(Relay(node.url))
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        (self.folder / "settings.json").write_text(json.dumps({
+            "node": node.url, "relay": relay.url, "silent": f"https://127.0.0.1:{silent.getsockname()[1]}",
+            "ca": self.pki.ca, "cert": self.pki.cert, "key": self.pki.key, "otherCa": self.other_ca,
+            "patienceMs": 2 * PATIENCE_S * 1000}))
+        output = self.output_of(runtime, *arguments)
+        self.assertIn("all steps have passed", output)
+        self.assertNotRegex(output, "Warning|resuming after")
+        self.assertEqual(relay.connections, 1, "the cache has reconnected")
+
+    def test_require(self):
+        """Like Node.js before 20.19, it then gets the CommonJS build."""
+        self.check(program(OLDEST, "node"), "--no-experimental-require-module", "require.cjs")
+
+    def test_jest(self):
+        self.check(program(OLDEST, "node"), self.tools / "jest/bin/jest.js", "--runInBand", "--no-cache")
+
+    def test_jest_where_node_can_require_modules(self):
+        """Jest must not take the condition module-sync for its own."""
+        self.check(program(NEWEST, "node"), self.tools / "jest/bin/jest.js", "--runInBand", "--no-cache")
+
+    def test_beside_undici(self):
+        self.check(program(NEWEST, "node"), "undici.mjs")
+
+    def test_bun(self):
+        self.check(program("bun", "bun"), "import.mjs")
+
+    def test_deno(self):
+        self.check(program("deno", "deno"), "run", "--allow-net=127.0.0.1", "--allow-read", "--allow-env",
+                   "--allow-sys=hostname", "import.mjs")
+
+    def test_import_and_require_yield_the_same_classes(self):
+        same = "import('conuredb').then((module) => assert.equal(module.Conflict, require('conuredb').Conflict))"
+        for package in OLDEST, NEWEST:
+            self.assertEqual(self.output_of(program(package, "node"), "--eval", same), "")
+
+    def tsc(self, *arguments):
+        self.output_of(program(NEWEST, "node"), self.tools / "typescript/bin/tsc", *STRICT, *arguments)
+
+    def tsc_without_dom(self, *arguments):
+        self.tsc("--lib", "es2022,esnext.disposable", "--typeRoots", self.tools / "@types", *arguments)
+
+    def test_types_of_the_source(self):
+        self.tsc_without_dom("--module", "nodenext", "conuredb.ts")
+
+    def test_types_of_the_package(self):
+        """Unlike nodenext, node16 does not let CommonJS use the types of an ES module."""
+        for module, resolution, *files in [("commonjs", "node10", "use.ts"), ("preserve", "bundler", "use.ts"),
+                                           ("node16", "node16", "use.cts", "use.mts"),
+                                           ("nodenext", "nodenext", "use.cts", "use.mts")]:
+            with self.subTest(resolution):
+                self.tsc_without_dom("--module", module, "--moduleResolution", resolution, *files)
+
+    def test_types_without_those_of_node(self):
+        self.tsc("--lib", "es2022,dom,esnext.disposable", "--module", "nodenext", "--typeRoots", "none", "use.cts",
+                 "use.mts", "conuredb.ts")
+
+
+if __name__ == "__main__":
+    run_tests(argv=[sys.argv[0], *(f"Runtimes.{name}" for name in sys.argv[2:])])
