@@ -1,0 +1,4 @@
+foreach name, server : {'gunicorn': 'Gunicorn', 'gunicorn_preload': 'GunicornPreload', 'uwsgi': 'Uwsgi', 'node': 'Node'}
+  test('client_web_' + name, find_program('servers.py'), suite: ['nightly', 'programs'], timeout: 1800, depends: binaries,
+    args: [meson.project_build_root(), server], env: downloads)
+endforeach
