@@ -30,7 +30,7 @@ struct lock_wait {
     bool only_confirms;
     bool may_own;    /* the request is repeated, and the leader has not yet said who has the lock */
     bool is_overdue; /* its time to wait has ended meanwhile */
-    bool is_told; /* storaged has answered that this lease does not wait any more */
+    bool is_told;    /* storaged has answered that this lease does not wait any more */
     TAILQ_ENTRY(lock_wait) others;
 };
 
@@ -66,6 +66,8 @@ static void ask(struct lock_wait *wait)
     struct front *front = wait->waits->front;
     struct lease_request use = {.action = wait->action, .id = wait->lease, .token = wait->token};
     renewal_leave(wait->renewal);
+    if (wait->rpc)
+        rpc_cancel(wait->rpc);
     if (wait->action == LEASE_RENEW)
         renewals_add(front, &(struct renewal_options){.record = {wait->lease, wait->token},
                                                       .on_end = on_result,
@@ -138,17 +140,35 @@ static void answer_taken(struct lock_wait *wait)
     request_answer_problem(request, &problem);
 }
 
+static void on_timeout(struct request *request);
+
+/* LEASE_LEAVE spares an owner, and the lock may pass to the lease at this moment. If the client got
+ * 409 first, nobody would release that lock. */
+static void give_up(struct lock_wait *wait)
+{
+    if (!wait->has_key) {
+        answer_taken(wait);
+        return;
+    }
+    wait->action = LEASE_LEAVE;
+    wait->is_told = true;
+    request_set_timeout(wait->request, HTTPD_LOCK_LEAVE_MS_MAX, on_timeout);
+    ask(wait);
+}
+
 static void on_timeout(struct request *request)
 {
     struct lock_wait *wait = data_of(request)->wait;
-    if (wait->only_confirms) {
+    if (wait->action == LEASE_LEAVE) {
+        answer_taken(wait);
+    } else if (wait->only_confirms) {
         leave(wait, LEASE_SHOW);
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (wait->may_own) {
         wait->only_confirms = wait->is_overdue = true;
         request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     } else {
-        answer_taken(wait);
+        give_up(wait);
     }
 }
 
@@ -177,8 +197,21 @@ static void on_renewed(struct lock_wait *wait, uint64_t fence)
         leave(wait, LEASE_SHOW);
         lock_answer_owner(request, lease, fence);
     } else if (wait->is_overdue) {
-        answer_taken(wait);
+        give_up(wait);
     }
+}
+
+/* The leader has ended the lease, unless that owns the lock. */
+static void on_given_up(struct lock_wait *wait, uint64_t fence)
+{
+    if (!fence) {
+        answer_taken(wait);
+        return;
+    }
+    wait->action = LEASE_RENEW;
+    wait->only_confirms = true;
+    request_set_timeout(wait->request, LIMIT_WRITE_MS_MAX, on_timeout);
+    ask(wait);
 }
 
 /* The lease has expired, or will expire because the client's token was deleted. */
@@ -200,7 +233,10 @@ static void on_ended(struct lock_wait *wait, unsigned status)
 static void on_result(void *context, const struct renewed_record *result)
 {
     struct lock_wait *wait = context;
-    if (result->status == PROTO_STATUS_NOT_FOUND || access_is_refusal(result->status))
+    bool is_gone = result->status == PROTO_STATUS_NOT_FOUND;
+    if (wait->request && wait->action == LEASE_LEAVE && (is_gone || !result->status))
+        on_given_up(wait, is_gone ? 0 : result->fence);
+    else if (is_gone || access_is_refusal(result->status))
         on_ended(wait, result->status);
     else if (result->status == PROTO_STATUS_OK && wait->request)
         on_renewed(wait, result->fence);

@@ -12,7 +12,8 @@
  *
  * A client with an Idempotency-Key can return through any node, and continues with the same lease.
  * If it disconnects, its lease therefore remains until it expires, or until it gets the lock and
- * nobody renews it (storaged/store/locks.h). Owner: httpd. */
+ * nobody renews it (storaged/store/locks.h). When its time is over, LEASE_LEAVE first tells whether it
+ * has just got the lock. Owner: httpd. */
 #pragma once
 
 #include "httpd/backend/front_state.h"

@@ -241,6 +241,8 @@
 #define HTTPD_LOCK_WAIT_MS_MAX 3600000u /* longer times are refused with 400 */
 /* storaged answers a call as soon as there is a new one with more clients. */
 #define HTTPD_LOCK_WAIT_CALLS_MAX 2u
+/* How long a wait that is over asks the leader whether it has got the lock; then it gets 409. */
+#define HTTPD_LOCK_LEAVE_MS_MAX 1000u
 #define HTTPD_LOCK_RETRY_MS 100u /* after a call that has failed */
 
 /* ---- scans ---- */

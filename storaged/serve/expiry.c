@@ -140,14 +140,15 @@ void expiry_on_minute(void *context)
 /* ---- leaderships ---- */
 
 /* Also a lease that has waited for a lock and gets it now begins its time again (locks.h),
- * unless it has expired. One that ends in steps is due for the next step. */
+ * unless its time is over: its client has left, and would block the lock. One that ends in steps is
+ * due for the next step. */
 static void on_lease(void *context, uint64_t id, uint64_t ttl_ms)
 {
     struct expiry *expiry = context;
     if (!ttl_ms) {
         lease_times_remove(expiry->times, id);
     } else if (expiry->leadership &&
-               (ttl_ms == LEASE_ENDING_TTL_MS || !lease_times_is_expired(expiry->times, id))) {
+               (ttl_ms == LEASE_ENDING_TTL_MS || !lease_times_is_over(expiry->times, id))) {
         lease_times_begin(expiry->times, id, ttl_ms);
         schedule(expiry);
     }

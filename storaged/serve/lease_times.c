@@ -166,6 +166,13 @@ bool lease_times_is_expired(const struct lease_times *times, uint64_t id)
     return is_in(times, id, EXPIRED);
 }
 
+bool lease_times_is_over(const struct lease_times *times, uint64_t id)
+{
+    const struct countdown *countdown = countdowns_find(times->countdowns, id);
+    return countdown && (countdown->state == EXPIRED ||
+                         (countdown->state == BRIEF && countdown->due_ms <= now_ms(times) + 1));
+}
+
 uint64_t lease_times_remaining_ms(const struct lease_times *times, const struct lease_info *lease)
 {
     const struct countdown *countdown = countdowns_find(times->countdowns, lease->id);

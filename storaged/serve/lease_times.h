@@ -46,6 +46,8 @@ bool lease_times_renew(struct lease_times *times, const struct lease_info *lease
 void lease_times_remove(struct lease_times *times, uint64_t id);
 /* Whether it has been reported as expired. Then it cannot be renewed any more. */
 bool lease_times_is_expired(const struct lease_times *times, uint64_t id);
+/* The same, or it only waits for its barrier and its report. */
+bool lease_times_is_over(const struct lease_times *times, uint64_t id);
 uint64_t lease_times_remaining_ms(const struct lease_times *times, const struct lease_info *lease);
 
 /* ---- barriers (proto/raft/renewal.h) ---- */

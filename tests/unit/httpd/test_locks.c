@@ -445,6 +445,34 @@ START_TEST(test_locks_keep_the_position_of_clients_that_can_return)
 }
 END_TEST
 
+/* The lock passes to the lease as its time ends, or the leader does not say. */
+START_TEST(test_locks_are_denied_only_after_the_lease_has_left)
+{
+    static const struct {
+        uint8_t leader;
+        uint64_t fence;
+        const char *status, *body;
+    } rows[] = {{PROTO_STATUS_OK, 88, "200 OK", "\"fence\":88"},
+                {PROTO_STATUS_NOT_FOUND, 0, "409", "another client still has the lock"},
+                {PROTO_STATUS_UNAVAILABLE, 0, "409", "another client still has the lock"}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct buffer result = {0};
+        open_repeated(&result, 77, true);
+        int fd = send_acquire("ttl=600s&wait=100ms", KEY);
+        while (fixture.last_type != PROTO_PROPOSE)
+            fixture_turn(&fixture, 0);
+        fixture.status = PROTO_STATUS_UNAVAILABLE;
+        expect_use(LEASE_LEAVE);
+        fixture.status = rows[i].leader;
+        fixture.lease.fence = rows[i].fence;
+        expect_answer(fd, rows[i].status, rows[i].body);
+        ck_assert_int_eq(fixture.last_lease.action, rows[i].fence ? LEASE_RENEW : LEASE_LEAVE);
+        buffer_free(&result);
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
 START_TEST(test_locks_do_not_begin_to_wait_while_the_node_ends)
 {
     fixture_open(&fixture, FOLLOWER_REDIRECT);
@@ -472,4 +500,5 @@ UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_
           test_locks_are_not_denied_to_their_owner,
           test_locks_leave_the_owner_open_without_a_leader,
           test_locks_keep_the_position_of_clients_that_can_return,
+          test_locks_are_denied_only_after_the_lease_has_left,
           test_locks_do_not_begin_to_wait_while_the_node_ends)

@@ -367,7 +367,22 @@ START_TEST(test_locks_end_at_once_but_not_for_an_owner_who_may_return)
 }
 END_TEST
 
-UNIT_MAIN("locks", test_locks_keep_the_order_with_any_seeds, test_locks_do_not_repeat_an_id,
+START_TEST(test_locks_give_no_time_to_a_lease_that_has_left)
+{
+    caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    struct store *store = caller_store(&caller);
+    uint64_t owner = acquire(store, "job", true).revision,
+             waiting = acquire(store, "job", true).revision;
+    ck_assert_uint_eq(use(LEASE_LEAVE, waiting).fence, 0);
+    ck_assert_uint_eq(release(store, "job", owner), PROTO_STATUS_OK);
+    ck_assert_uint_eq(use(LEASE_SHOW, waiting).remaining_ms, 0);
+    ck_assert_uint_eq(next_expired(), waiting);
+    caller_close(&caller);
+}
+END_TEST
+
+UNIT_MAIN("locks", test_locks_give_no_time_to_a_lease_that_has_left,
+          test_locks_keep_the_order_with_any_seeds, test_locks_do_not_repeat_an_id,
           test_locks_whose_ids_are_used_up_must_become_free,
           test_locks_apply_like_the_previous_release_until_the_upgrade_is_finished,
           test_locks_tell_that_a_lease_is_gone_only_after_its_entry,
