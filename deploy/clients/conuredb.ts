@@ -45,7 +45,7 @@ export type Result = {response: Response; text: string};
 /** `close` frees the connection. */
 export type Closable = {close(): void; [Symbol.dispose](): void};
 /** During an outage, it has the last state. If it can no longer follow, each read throws. */
-export type Cache = {get(key: string): string | undefined; snapshot(): Map<string, string>};
+export type Cache = {get(key: Data): string | undefined; snapshot(): Map<string, string>};
 export type Watch = AsyncGenerator<Changes, never> & Closable;
 /** The process may still be paused after `check`. Only the fencing token protects against that. */
 export type Lock = {readonly fence: number; readonly lease: number; check(): void};
@@ -86,7 +86,8 @@ const HEARTBEAT_MS = 2000; // of an idle watch; after two missed ones, the node 
 const LOCK_POLL_MS = 6000; // a waiter then checks its node; longer than a node takes to reject a write
 const LOCK_WAITS_MAX = 1024; // a node accepts no more from one client
 const PROBE_MS = 200; // between the attempts of a lane in which all nodes have failed
-const BURST_MS = 3000; // for this long, a queue may exceed its limit
+const RAMP_BEGIN = 16, RAMP_PER_MS = 0.016; // attempts in flight after an outage; each may need a TLS handshake
+const BURST_MS = 60_000, STALL_MS = 3000; // how long a queue may exceed its limit, and how long without any success
 const IDLE_MS = 5000; // until an unused connection is closed
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const DEDUPLICATED = /^\/(kv|txn|leases|locks)\b/; // the routes that honour an idempotency key
@@ -169,7 +170,7 @@ function parsed(json: string): Json {
   const quoted = json.replace(/"(revision|lease|fence|id)":(\d{16,})/g, '"$1":{"big":"$2"}');
   if (quoted === json) return JSON.parse(json);
   return JSON.parse(quoted, (_, value) => {
-    if (!value?.big) return value;
+    if (typeof value?.big !== 'string') return value;
     return Number.isSafeInteger(Number(value.big)) ? Number(value.big) : BigInt(value.big);
   });
 }
@@ -184,7 +185,7 @@ const textOf = (fields: Json, name: string): string =>
 const entryOf = (fields: Json): Entry =>
   ({key: textOf(fields, 'key'), value: textOf(fields, 'value'), revision: fields['revision']});
 const duration = (ms?: number): string | undefined => ms === undefined ? undefined : `${Math.ceil(ms)}ms`;
-const defined = <T>(fields: Record<string, T | undefined>): [string, T][] =>
+const defined = <T,>(fields: Record<string, T | undefined>): [string, T][] =>
   Object.entries(fields).filter((field): field is [string, T] => field[1] !== undefined);
 
 /** A compare or an operation of a transaction, as JSON can carry it. */
@@ -199,7 +200,7 @@ function encoded(fields: Json): Json {
 /** The headers for `ifRevision` and `ifUnchanged`. */
 function condition(key: Data, options: DeleteOptions): Record<string, string> {
   let revision = options.ifRevision;
-  if ('ifUnchanged' in options) {
+  if (options && 'ifUnchanged' in options) {
     const entry = options.ifUnchanged ?? undefined;
     if (revision !== undefined) throw new TypeError('ifUnchanged cannot be combined with ifRevision');
     if (entry !== undefined && !(entry.revision && percentEncoded(entry.key) === percentEncoded(key))) {
@@ -241,33 +242,35 @@ async function* events(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Partia
 
 // ---- options ----
 
-/** What a program may write when it means each option. */
-const LOOKALIKES: Record<string, RegExp> = {
-  servers: /server|url|uri|host|endpoint|node|addr/i, token: /token|auth|password/i,
-  ca: /^ca(_|cert|file|path|$)|^tls/i, cert: /cert/i, key: /key/i,
-  maxConnections: /connections|pool/i, maxWaiting: /waiting|queue/i,
-  timeoutMs: /timeout/i, retryForMs: /retr[yi]/i, deadlineMs: /deadline/i, signal: /signal|abort/i,
-  ttlMs: /ttl|expir|^[ep]x$/i, lease: /lease/i, ifRevision: /^rev|^if|version|^[nx]x$|^cas$/i,
-  stale: /stale/i, after: /after|start|cursor/i, limit: /limit|count|^max/i, at: /^rev/i,
-  waitMs: /^wait$|^wait_?(ms|s|sec\w*|for|time\w*)$|timeout|block/i, owner: /owner|^client$/i, onError: /error/i,
-  query: /query|params/i, headers: /header/i, body: /body|data|json/i, stream: /stream/i,
+/** What a program may write when it means an option, besides the same name with another case or unit. */
+const SYNONYMS: Record<string, RegExp> = {
+  servers: /^((base)?url|uri|host|endpoint|node|address(es)?)$/, token: /^(auth|password|(auth|access|api)token)$/,
+  ca: /^(ca(cert|file|path)|tls)$/, ttlMs: /^(expir(y|e|esin|ation)|[ep]x)$/, lease: /^leaseid$/,
+  ifRevision: /^(revision|ifmatch|[nx]x)$/, waitMs: /^timeout$/, at: /^revision$/, query: /^params$/,
 };
 const CALL = ['deadlineMs', 'signal'], CONDITION = ['ifRevision', 'ifUnchanged', ...CALL];
+const plainName = (name: string): string => name.toLowerCase().replace(/_/g, '');
+const stemOf = (name: string): string => plainName(name).replace(/(ms|secs?|seconds|s)$/, '');
 
 /** JavaScript does not check names, so `{ttl: 60}` would make a permanent key. Options may still be part of a larger
  * object, as TypeScript allows: another name is an error only if no name is known, or it resembles a missing one. */
-function checkOptions(options: unknown, ...known: string[]): void {
-  if (typeof options !== 'object' || !options || Array.isArray(options)) {
+function checkOptions(options: Json, ...known: string[]): void {
+  if (options && (typeof options !== 'object' || Array.isArray(options))) {
     throw new TypeError(`expected an object with the options ${known.join(', ')}, but got ${options}`);
   }
   const names = Object.keys(options), others = names.filter((name) => !known.includes(name));
-  for (const other of others.filter((name) => (options as Json)[name] !== undefined)) {
-    const meant = known.find((name) => !names.includes(name) && LOOKALIKES[name]?.test(other));
+  for (const other of others.filter((name) => options[name] !== undefined)) {
+    const resembles = (name: string) => stemOf(name) === stemOf(other) ||
+      [plainName(other), stemOf(other)].some((form) => SYNONYMS[name]?.test(form));
+    const meant = known.find((name) => options[name] === undefined && resembles(name));
     if (meant || others.length === names.length) {
       throw new TypeError(`unknown option ${other}: use ${meant ?? `one of ${known.join(', ')}`}`);
     }
   }
 }
+
+/** In keys.map(db.get, db), an index and the array follow the key. */
+const isMapped = (all: IArguments): boolean => Array.isArray(all[2]);
 
 const variable = (name: string): string | undefined => runtime['process'].env[name];
 
@@ -295,23 +298,45 @@ function serverUrls(servers: unknown): string[] {
 const pause = (minMs: number, maxMs: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, minMs + Math.random() * (maxMs - minMs)));
 
-const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
+/** Like an AbortSignal, which is expensive, and warns of more than ten listeners. */
+class Cancellation {
+  readonly #actions = new Set<() => void>();
+  isCancelled = false;
+  reason: unknown;
 
-/** Returns a function that undoes this. Many calls may share a signal, which warns of more than ten listeners. */
+  cancel(reason: unknown): void {
+    if (this.isCancelled) return;
+    this.isCancelled = true;
+    this.reason = reason;
+    for (const action of this.#actions) action();
+  }
+
+  /** Returns a function that undoes this. */
+  on(action: () => void): () => void {
+    if (this.isCancelled) action();
+    else this.#actions.add(action);
+    return () => this.#actions.delete(action);
+  }
+}
+
+const cancellations = new WeakMap<AbortSignal, Cancellation>();
+
+/** Returns a function that undoes this. */
 function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
   if (signal?.aborted) action();
   if (!signal || signal.aborted) return () => {};
-  if (!abortActions.has(signal)) {
-    signal.addEventListener('abort', () => abortActions.get(signal)?.forEach((each) => each()));
-    abortActions.set(signal, new Set());
+  if (!cancellations.has(signal)) {
+    cancellations.set(signal, new Cancellation());
+    signal.addEventListener('abort', () => cancellations.get(signal)?.cancel(signal.reason));
   }
-  const actions = abortActions.get(signal)!.add(action);
-  return () => actions.delete(action);
+  return cancellations.get(signal)!.on(action);
 }
 
-/** The deadline and the signal of a call with several requests. */
+/** The deadline and the signal of a call. No attempt begins in the last moment, or a queue of calls that are about to
+ * expire would never drain. */
 class Limit {
   readonly #end: number;
+  readonly lastStart: number;
   readonly signal: AbortSignal | undefined;
 
   constructor(deadlineMs: number, signal?: AbortSignal) {
@@ -319,6 +344,7 @@ class Limit {
       throw new RangeError(`deadlineMs must be a number of milliseconds from now, but it is ${deadlineMs}`);
     }
     this.#end = performance.now() + Number(deadlineMs);
+    this.lastStart = this.#end - Math.min(deadlineMs / 4, 500);
     this.signal = signal;
   }
 
@@ -408,8 +434,8 @@ class Transport {
     for (const agent of Object.values(this.#agents)) agent.destroy();
   }
 
-  /** `graceMs` after `signal` is aborted, it hangs up. */
-  async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, signal?: AbortSignal,
+  /** `graceMs` after the request is abandoned, it hangs up. */
+  async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, abandoned?: Cancellation,
              graceMs = 0): Promise<Reply> {
     const url = new URL(server), {method, headers} = outgoing, path = url.pathname.replace(/\/$/, '') + target;
     const options = {...this.#tls, agent: this.#agents[url.protocol], method, headers, path};
@@ -426,10 +452,10 @@ class Transport {
       (message ?? request).destroy(error);
     };
     const timer = setTimeout(hangUp, timeoutMs);
-    const forgetSignal = onAbort(signal, () => graceTimer = setTimeout(hangUp, graceMs));
+    const forgetCaller = abandoned?.on(() => graceTimer = setTimeout(hangUp, graceMs));
     const end = () => {
       clearTimeout(graceTimer);
-      forgetSignal();
+      forgetCaller?.();
       this.#hangUps.delete(hangUp);
     };
     this.#hangUps.add(hangUp);
@@ -468,42 +494,48 @@ class Rotation {
   }
 }
 
-type Waiter = {retryUntil: number; admit(): void; dismiss(error: unknown): void};
+/** After `lastStart`, a call no longer waits for its turn, and after `retryUntil` not in an outage. */
+type Patience = {lastStart: number; retryUntil: number};
+type Waiter = Patience & {admit(): void; dismiss(error: unknown): void};
 
 /** Limits the attempts of one kind of request, and queues the others in order. Once every node has failed, it only
- * lets one probe pass at a time, until one succeeds. So an outage causes few new connections. */
+ * lets probes pass, and after the first success it widens slowly. So an outage causes few new connections. */
 class Lane {
   readonly #servers: string[];
   readonly #maxWaiting: number;
   readonly #waiting = new Set<Waiter>();
   readonly #queue = this.#waiting.values(); // a new iterator would first skip all deleted elements
   readonly #failed = new Set<string>(); // since the last success
-  #free: number;
-  #busySince = 0;
+  readonly #size: number;
+  #running = 0;
+  #recovered = -Infinity;
+  #fullSince: number | undefined;
+  #lastSuccess = 0;
   #nextProbe = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
   reason = ''; // of the last failure
 
   constructor(servers: string[], size: number, maxWaiting: number) {
     this.#servers = servers;
-    this.#free = size;
+    this.#size = size;
     this.#maxWaiting = maxWaiting;
   }
 
-  async run<T>(attempt: () => Promise<T>, retryUntil: number, signal: AbortSignal): Promise<T> {
-    await this.#turn(retryUntil, signal);
+  async run<T>(attempt: () => Promise<T>, patience: Patience, abandoned: Cancellation): Promise<T> {
+    await this.#turn(patience, abandoned);
     try {
       return await attempt();
     } finally {
-      this.#free++;
+      this.#running--;
       this.#admit();
     }
   }
 
   succeed(): void {
+    if (this.#isDown) this.#recovered = performance.now();
     this.#failed.clear();
     this.reason = '';
-    this.#nextProbe = 0;
+    this.#lastSuccess = performance.now();
   }
 
   fail(server: string, reason: string): void {
@@ -513,6 +545,7 @@ class Lane {
 
   close(): void {
     this.#failed.clear();
+    this.#recovered = -Infinity;
     this.reason = CLOSED;
     this.#dismiss(Infinity);
   }
@@ -521,30 +554,43 @@ class Lane {
     return this.#servers.every((server) => this.#failed.has(server));
   }
 
-  async #turn(retryUntil: number, signal: AbortSignal): Promise<void> {
-    if (!this.#waiting.size) this.#busySince = performance.now();
-    if (this.#waiting.size >= this.#maxWaiting && performance.now() > this.#busySince + BURST_MS) {
+  #isOverfull(): boolean {
+    if (this.#waiting.size < this.#maxWaiting) {
+      this.#fullSince = undefined;
+    } else if (this.#fullSince === undefined) {
+      this.#fullSince = Infinity; // no call can end before the program yields to the event loop
+      setTimeout(() => this.#fullSince &&= performance.now());
+    }
+    const since = this.#fullSince ?? Infinity;
+    return performance.now() > Math.min(since + BURST_MS, Math.max(since, this.#lastSuccess) + STALL_MS);
+  }
+
+  #turn(patience: Patience, abandoned: Cancellation): Promise<void> {
+    if (this.#isOverfull()) {
       throw new Unavailable(`too many calls are waiting; ${this.reason || 'all connections are busy'}`);
     }
-    let forgetSignal = () => {};
-    await new Promise<void>((admit, dismiss) => {
-      const waiter = {retryUntil, admit, dismiss};
+    return new Promise((admit, dismiss) => {
+      const waiter = {...patience, admit, dismiss};
+      if (!this.#waiting.size && this.#running < this.#size) waiter.lastStart = Infinity; // it delays no other call
       this.#waiting.add(waiter);
-      forgetSignal = onAbort(signal, () => this.#waiting.delete(waiter) && dismiss(signal.reason));
+      abandoned.on(() => this.#waiting.delete(waiter) && dismiss(abandoned.reason));
       this.#admit();
-    }).finally(() => forgetSignal());
+    });
   }
 
   #admit(): void {
-    const isDown = this.#isDown, now = performance.now();
-    while (this.#waiting.size && this.#free > 0 && !(isDown && now < this.#nextProbe)) {
+    const now = performance.now(), width = this.#isDown ? 0 : RAMP_BEGIN + RAMP_PER_MS * (now - this.#recovered);
+    while (this.#waiting.size && this.#running < this.#size && (this.#running < width || now >= this.#nextProbe)) {
       const waiter: Waiter = this.#queue.next().value!;
       this.#waiting.delete(waiter);
-      this.#free--;
+      if (now > waiter.lastStart) {
+        waiter.dismiss(new Unavailable(this.reason || 'timed out while waiting for a free connection'));
+        continue;
+      }
+      if (this.#running++ >= width) this.#nextProbe = now + PROBE_MS;
       waiter.admit();
-      if (isDown) this.#nextProbe = now + PROBE_MS;
     }
-    if (isDown && this.#waiting.size) this.#timer ??= setTimeout(() => this.#onTimer(), PROBE_MS + 1);
+    if (this.#waiting.size && width < this.#size) this.#timer ??= setTimeout(() => this.#onTimer(), PROBE_MS + 1);
   }
 
   #onTimer(): void {
@@ -584,7 +630,7 @@ class Cluster {
   isClosed = false;
 
   constructor(options: ClientOptions) {
-    const {timeoutMs = 3000, retryForMs = 120_000, deadlineMs = Infinity, maxConnections = 64} = options;
+    const {timeoutMs = 3000, retryForMs = 120_000, maxConnections = 128} = options;
     const {maxWaiting = 10_000} = options, servers = serverUrls(options.servers);
     if (retryForMs > 300_000) throw new RangeError('retryForMs must be at most 300000'); // idempotency keys expire
     if (!(maxConnections >= 1 && maxWaiting >= 1)) {
@@ -595,7 +641,7 @@ class Cluster {
     this.token = (options.token ?? variable('CONURE_TOKEN') ?? '').trim();
     this.timeoutMs = timeoutMs;
     this.retryForMs = retryForMs;
-    this.deadlineMs = deadlineMs;
+    this.deadlineMs = options.deadlineMs ?? Infinity;
     this.transport = new Transport(tlsSettings(options, servers), maxConnections);
     this.lanes = {
       reads: lane(), local: lane(), writes: lane(), leases: lane(), watches: lane(), waits: lane(LOCK_WAITS_MAX)};
@@ -603,13 +649,13 @@ class Cluster {
     this.localRotation = new Rotation(servers);
   }
 
-  limit({deadlineMs = this.deadlineMs, signal}: CallOptions): Limit {
-    return new Limit(deadlineMs, signal);
+  limit({deadlineMs, signal}: CallOptions): Limit {
+    return new Limit(deadlineMs ?? this.deadlineMs, signal);
   }
 
   /** Returns the first response that is final. */
-  async request(method: string, path: string, options: RequestOptions = {}): Promise<Reply> {
-    const limit = this.limit(options), call = new Call(this, method.toUpperCase(), path, options);
+  async request(method: string, path: string, options: RequestOptions = {}, onAttempt = () => {}): Promise<Reply> {
+    const limit = this.limit(options), call = new Call(this, method.toUpperCase(), path, options, onAttempt);
     limit.signal?.throwIfAborted();
     if (limit.leftMs <= 0) throw new Unavailable('the deadline has passed');
     return call.run(limit);
@@ -631,19 +677,19 @@ class Call {
   readonly #lane: Lane;
   readonly #rotation: Rotation;
   readonly #retryUntil: number;
-  readonly #abandoned = new AbortController();
+  readonly #onAttempt: () => void;
+  readonly #abandoned = new Cancellation();
   readonly #misconfigured = new Set<string>();
   #timeoutMs: number;
   #isUnknown = false; // whether an earlier attempt was applied
 
-  constructor(cluster: Cluster, method: string, path: string, options: RequestOptions) {
+  constructor(cluster: Cluster, method: string, path: string, options: RequestOptions, onAttempt: () => void) {
     const query = defined(options.query ?? {}).map(([name, value]) => `${name}=${percentEncoded(value)}`);
     const body = options.body === undefined ? undefined : toBytes(options.body);
     const headers = Object.fromEntries(defined({
       'Idempotency-Key': method === 'GET' ? undefined : runtime['crypto'].randomUUID(),
       Authorization: cluster.token ? `Bearer ${cluster.token}` : undefined,
       'Content-Length': body && String(body.length), ...options.headers}));
-    new Headers(headers); // it rejects invalid ones, which no retry would cure
     this.#cluster = cluster;
     this.#target = path.replace(/[^!-~]+/g, percentEncoded) + (query.length ? `?${query.join('&')}` : '');
     this.#outgoing = {method, headers, body, isStream: Boolean(options.stream)};
@@ -652,19 +698,20 @@ class Call {
     this.#rotation = this.#kind === 'local' ? cluster.localRotation : cluster.rotation;
     this.#retryUntil = performance.now() + (options.retryForMs ?? cluster.retryForMs);
     this.#timeoutMs = options.timeoutMs ?? cluster.timeoutMs;
+    this.#onAttempt = onAttempt;
   }
 
   /** The caller need not wait for the attempt that it abandons. That attempt goes on, so its connection survives, and
    * other calls learn whether the node has failed. */
   async run(limit: Limit): Promise<Reply> {
     const abandoned = this.#abandoned, {signal} = limit;
-    const forgetSignal = onAbort(signal, () => abandoned.abort(signal?.reason));
-    const forgetDeadline = limit.atEnd(() => abandoned.abort(new Unavailable(this.#lane.reason || TIMED_OUT)));
+    const forgetSignal = onAbort(signal, () => abandoned.cancel(signal?.reason));
+    const forgetDeadline = limit.atEnd(() => abandoned.cancel(new Unavailable(this.#lane.reason || TIMED_OUT)));
     let reply: Reply | undefined;
     try {
       return reply = await new Promise<Reply>((resolve, reject) => {
-        onAbort(abandoned.signal, () => reject(abandoned.signal.reason));
-        this.#retry().then(resolve, reject);
+        abandoned.on(() => reject(abandoned.reason));
+        this.#retry({lastStart: limit.lastStart, retryUntil: this.#retryUntil}).then(resolve, reject);
       });
     } finally {
       forgetDeadline();
@@ -673,11 +720,11 @@ class Call {
     }
   }
 
-  async #retry(): Promise<Reply> {
+  async #retry(patience: Patience): Promise<Reply> {
     const {method} = this.#outgoing, servers = this.#cluster.servers.length;
     const mayRepeat = method === 'GET' || method === 'HEAD' || DEDUPLICATED.test(this.#target);
     for (let attempts = 1; ; attempts++) {
-      const outcome = await this.#lane.run(() => this.#attempt(), this.#retryUntil, this.#abandoned.signal);
+      const outcome = await this.#lane.run(() => this.#attempt(), patience, this.#abandoned);
       if (typeof outcome !== 'string') return outcome;
       const isHopeless = this.#misconfigured.size > servers / 2; // a single one is only a failed node
       if (isHopeless) throw new ConureError(`cannot use the nodes: ${outcome}`);
@@ -689,10 +736,11 @@ class Call {
 
   /** Returns a final response, or the reason why there is none. */
   async #attempt(): Promise<Reply | string> {
-    const {server} = this.#rotation, {signal} = this.#abandoned, {transport} = this.#cluster;
+    const {server} = this.#rotation, abandoned = this.#abandoned, {transport} = this.#cluster;
     const graceMs = this.#outgoing.isStream || this.#kind === 'waits' ? 0 : this.#timeoutMs; // those do not end soon
+    this.#onAttempt();
     try {
-      const reply = await transport.send(server, this.#target, this.#outgoing, this.#timeoutMs, signal, graceMs);
+      const reply = await transport.send(server, this.#target, this.#outgoing, this.#timeoutMs, abandoned, graceMs);
       const {status} = reply, leader = reply.message.headers.location ?? problemOf(reply)['leader_url'];
       if (!RETRIED.includes(status) && !(status === 409 && leader)) return this.#accept(reply);
       this.#isUnknown ||= status === 502 || status === 504;
@@ -702,7 +750,7 @@ class Call {
       return this.#fail(server, `${status}: ${bodyOf(reply).slice(0, 200).trim()}`);
     } catch (error) {
       if (error instanceof ConureError || BAD_ARGUMENT.test((error as Json)['code'])) throw error;
-      if (signal.aborted && !graceMs) throw signal.reason;
+      if (abandoned.isCancelled && !graceMs) throw abandoned.reason;
       return this.#judge(server, error as Json);
     }
   }
@@ -822,6 +870,7 @@ class Stream {
     const status = error instanceof ConureError ? error.status : 0;
     const isRefusal = status >= 400 && status < 500 && status !== 429;
     if (isRefusal || (!this.#hasBegun && (error instanceof ConureError || error instanceof TypeError))) throw error;
+    if (status) this.#cluster.rotation.leave(this.#cluster.rotation.server); // it has refused the watch
     if (!this.#isInterrupted) console.warn(`resuming after: ${error}`);
     this.#isInterrupted = true;
   }
@@ -873,7 +922,7 @@ class Follower {
   #failure = ''; // of onChange; the next change clears it
   #end = ''; // why it has stopped permanently
   readonly cache: Cache & Closable = {
-    get: (key) => this.#checkedValues().get(key),
+    get: (key) => this.#checkedValues().get(isBytes(key) ? toText(key) : key),
     snapshot: () => new Map(this.#checkedValues()),
     close: () => this.#close(),
     [Symbol.dispose]: () => this.#close(),
@@ -938,11 +987,9 @@ class Renewed {
   readonly #cluster: Cluster;
   readonly #ttlMs: number;
   #validUntil = 0;
-  #hasEnded = false;
+  readonly #ended = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #wake = () => {};
   readonly id: number;
-  readonly ended = new Promise<void>((resolve) => this.#wake = resolve);
   hasReportedLoss = false;
 
   constructor(cluster: Cluster, id: number, ttlMs: number) {
@@ -952,10 +999,12 @@ class Renewed {
   }
 
   readonly check = (): void => {
-    if (!this.#hasEnded && performance.now() < this.#validUntil) return;
+    if (!this.#ended.signal.aborted && performance.now() < this.#validUntil) return;
     this.hasReportedLoss = true;
     throw new LockLost('the lease may have expired');
   };
+
+  readonly wait = (): Promise<void> => new Promise((resolve) => onAbort(this.#ended.signal, resolve));
 
   readonly renew = async (options: CallOptions = {}): Promise<boolean> => {
     const sent = performance.now(); // the TTL counts from here, because the response may be late
@@ -975,20 +1024,25 @@ class Renewed {
     return true;
   }
 
-  /** Returns whether the lease was lost before. If no node responds, it expires, and the clock decides. */
+  /** Returns whether the lease was lost before. If no node responds, the clock decides. A lease does not age in an
+   * outage, so the release goes on after a deadline. */
   async release(path: string, deadlineMs?: number): Promise<boolean> {
-    const validUntil = this.#validUntil, ended = performance.now();
-    const retryForMs = Math.min(this.#ttlMs, this.#cluster.retryForMs);
+    const cluster = this.#cluster, validUntil = this.#validUntil, ended = performance.now();
+    const limit = cluster.limit({deadlineMs});
+    const retryForMs = Math.min(limit.leftMs < Infinity ? Infinity : this.#ttlMs, cluster.retryForMs);
     this.#end();
-    const {status} = await this.#cluster.request('DELETE', path, {retryForMs, deadlineMs}).catch(() => ({status: 0}));
+    const status = await new Promise<number>((resolve) => {
+      const forgetDeadline = limit.atEnd(() => resolve(0));
+      cluster.request('DELETE', path, {retryForMs, deadlineMs: Infinity})
+        .then((reply) => resolve(reply.status), () => resolve(0)).finally(forgetDeadline);
+    });
     const wasRevoked = status === 404 && performance.now() < validUntil;
     return wasRevoked || (status !== 200 && ended >= validUntil);
   }
 
   #end(): void {
-    this.#hasEnded = true;
+    this.#ended.abort('ended');
     clearTimeout(this.#timer);
-    this.#wake();
   }
 
   #schedule(): void {
@@ -996,10 +1050,11 @@ class Renewed {
   }
 
   async #keepAlive(): Promise<void> {
-    const isLost = await this.renew({deadlineMs: Infinity}).then(
+    const {signal} = this.#ended;
+    const isLost = await this.renew({deadlineMs: Infinity, signal}).then(
       (exists) => !exists, (error) => [401, 403].includes(error.status) && performance.now() >= this.#validUntil);
     if (isLost) this.#end();
-    else if (!this.#hasEnded) this.#schedule();
+    else if (!signal.aborted) this.#schedule();
   }
 }
 
@@ -1013,22 +1068,22 @@ class Acquisition {
   readonly #waitUntil: number | undefined;
   readonly #limit: Limit;
   #key = '';
+  #mayHaveLease = false;
 
   constructor(cluster: Cluster, path: string, options: LockOptions) {
     const {ttlMs = 30_000, waitMs = Infinity, owner = `${hostname()} pid ${runtime['process'].pid}`} = options;
     const {deadlineMs, signal} = options, defaultMs = Math.max(waitMs, 0) + cluster.deadlineMs;
-    // The wait ends before the deadline, so that the node's response arrives in time.
-    const waitMsMax = deadlineMs === undefined ? Infinity : deadlineMs - Math.min(deadlineMs / 4, 500);
+    const limit = new Limit(deadlineMs ?? (defaultMs < TIMER_MS_MAX ? defaultMs : Infinity), signal);
+    const lastWait = deadlineMs === undefined ? Infinity : limit.lastStart; // so that the response arrives in time
     this.#cluster = cluster;
     this.#path = path;
     this.#ttlMs = ttlMs;
     this.#owner = owner;
-    this.#waitUntil = waitMs > 0 ? performance.now() + Math.min(waitMs, waitMsMax) : undefined;
-    this.#limit = new Limit(deadlineMs ?? (defaultMs < TIMER_MS_MAX ? defaultMs : Infinity), signal);
+    this.#waitUntil = waitMs > 0 ? Math.min(performance.now() + waitMs, lastWait) : undefined;
+    this.#limit = limit;
   }
 
   async run(): Promise<{fence: number; held: Renewed}> {
-    this.#limit.signal?.throwIfAborted();
     try {
       for (;;) {
         const sent = performance.now(), reply = await this.#wait();
@@ -1037,7 +1092,9 @@ class Acquisition {
         if (await held.begin(sent, this.#limit)) return {fence, held};
       }
     } catch (error) {
-      if (this.#limit.signal?.aborted) this.#withdraw().catch(() => {}); // otherwise the lease expires
+      const {signal, leftMs} = this.#limit;
+      const isAbandoned = signal?.aborted || (error instanceof Unavailable && leftMs < Infinity);
+      if (this.#mayHaveLease && (isAbandoned || this.#cluster.isClosed)) this.#withdraw().catch(() => {});
       throw error;
     }
   }
@@ -1059,16 +1116,17 @@ class Acquisition {
     throw new ConureError(CLOSED);
   }
 
-  /** Leaves the queue, so that the next waiter is not delayed. */
+  /** Otherwise, the lock might go to this request later, and block all others for its TTL. */
   async #withdraw(): Promise<void> {
-    const options = {retryForMs: 1000, deadlineMs: Infinity}, {lease} = jsonOf(await this.#ask(1, options));
+    const options = {deadlineMs: Infinity}, {lease} = jsonOf(await this.#ask(1, options));
     await this.#cluster.request('DELETE', this.#path, {...options, query: {lease}});
   }
 
   #ask(waitMs: number, options: RequestOptions): Promise<Reply> {
     const wait = this.#waitUntil === undefined ? undefined : duration(waitMs);
     const query = {ttl: duration(this.#ttlMs), wait, client: this.#owner};
-    return this.#cluster.request('POST', this.#path, {...options, query, headers: {'Idempotency-Key': this.#key}});
+    const headers = {'Idempotency-Key': this.#key}, onAttempt = () => this.#mayHaveLease = true;
+    return this.#cluster.request('POST', this.#path, {...options, query, headers}, onAttempt);
   }
 }
 
@@ -1102,7 +1160,7 @@ export class Client {
   // ---- keys ----
 
   async get(key: Data, options: GetOptions = {}): Promise<Entry | undefined> {
-    if (typeof options === 'number') options = {}; // the index, as in keys.map(db.get, db)
+    if (isMapped(arguments)) options = {};
     checkOptions(options, 'stale', ...CALL);
     const fields = await this.#read(key, options);
     return fields && entryOf(fields);
@@ -1121,6 +1179,7 @@ export class Client {
   }
 
   async delete(key: Data, options: DeleteOptions = {}): Promise<void> {
+    if (isMapped(arguments)) options = {};
     checkOptions(options, ...CONDITION);
     const {deadlineMs, signal} = options, query = {key: nameOf(key)}, headers = condition(key, options);
     checked(await this.#cluster.request('DELETE', '/kv', {deadlineMs, signal, query, headers}));
@@ -1135,6 +1194,7 @@ export class Client {
 
   /** The keys in order, all at one revision. Further pages take the first page's revision as `at`. */
   async scan(prefix: Data, options: ScanOptions = {}): Promise<Page> {
+    if (isMapped(arguments)) options = {};
     checkOptions(options, 'after', 'limit', 'at', 'stale', ...CALL);
     const {after, limit, at} = options, stale = options.stale && at === undefined;
     const {keys, summary} = await this.#range({prefix, after, limit, at}, {...options, stale});
@@ -1250,11 +1310,10 @@ export class Client {
     while (!this.#cluster.isClosed) {
       const sent = performance.now(), query = {ttl: duration(ttlMs)};
       const {id} = jsonOf(await this.#cluster.request('POST', '/leases', {...limit.rest, query}));
-      const held = new Renewed(this.#cluster, id, ttlMs);
+      const held = new Renewed(this.#cluster, id, ttlMs), {check, renew, wait} = held;
       if (!await held.begin(sent, limit)) continue;
       const close = async () => void (this.#leases.delete(lease) && await held.release(`/leases/${id}`));
-      const lease: Lease = {
-        id, check: held.check, renew: held.renew, wait: () => held.ended, close, [Symbol.asyncDispose]: close};
+      const lease: Lease = {id, check, renew, wait, close, [Symbol.asyncDispose]: close};
       this.#leases.add(lease);
       return lease;
     }

@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Iterator
 
-from cluster import db
+from cluster import Unavailable, call, db, use_next_server  # noqa: F401
 from former_names import HEARTBEAT_S, SILENCE_S, changed, events, http_errors, load  # noqa: F401
 
 Config = dict[str, str]

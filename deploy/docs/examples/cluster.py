@@ -3,16 +3,28 @@ from typing import Any
 
 import requests
 
-from conuredb import Client, Unavailable
+from conuredb import Client
+from conuredb import Unavailable as Unavailable  # noqa: F401
 
 db = Client()
 
 # The rest is for programs that were written for earlier releases.
 
-__all__ = ["CONNECT_S", "RETRY_S", "SERVERS", "TOKEN", "Unavailable", "call", "db", "should_retry", "use_next_server"]
+SERVERS, TOKEN, RETRY_S, CONNECT_S = list(db._servers), db._token or None, 120, 10
+_settings = list(SERVERS), TOKEN, RETRY_S
 
-SERVERS, TOKEN, RETRY_S, CONNECT_S = db._servers, db._token or None, 120, 10
-use_next_server = db.use_next_server
+
+def configured() -> Client:
+    """A program may assign the settings above after the import."""
+    global _settings
+    if _settings != (SERVERS, TOKEN, RETRY_S):
+        Client.__init__(db, SERVERS, token=TOKEN or "", retry_for=min(RETRY_S, 300))
+        _settings = list(SERVERS), TOKEN, RETRY_S
+    return db
+
+
+def use_next_server(failed: str | None = None) -> None:
+    configured().use_next_server(failed)
 
 
 def should_retry(response: requests.Response) -> bool:
@@ -21,4 +33,4 @@ def should_retry(response: requests.Response) -> bool:
 
 def call(method: str, path: str, headers: dict[str, str] | None = None, timeout: float = 10,
          **options: Any) -> requests.Response:
-    return db.request(method, path, headers=headers, timeout=timeout, **options)
+    return configured().request(method, path, headers=headers, timeout=timeout, **options)

@@ -5,11 +5,11 @@ survive a round trip. Times are in seconds. Threads and forked processes may sha
 
 The source of this file is deploy/clients/conuredb.py. SPDX-License-Identifier: MIT
 """
+import _thread
 import base64
 import collections
 import contextlib
 import functools
-import itertools
 import json
 import logging
 import math
@@ -38,7 +38,8 @@ _HEARTBEAT_S = 2  # of an idle watch; after two missed ones, the node has failed
 _LOCK_POLL_S = 6  # a waiter then checks its node; longer than a node takes to reject a write
 _LOCK_WAITS_MAX = 1024  # a node accepts no more from one client
 _PROBE_S = 0.2  # between the attempts of a lane in which all nodes have failed
-_BURST_S = 3  # for this long, a queue may exceed its limit
+_RAMP_BEGIN, _RAMP_PER_S = 16, 16  # attempts in flight after an outage; each may need a TLS handshake
+_BURST_S, _STALL_S = 60, 3  # how long a queue may exceed its limit, and how long without any success
 _DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honour an idempotency key
 _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
@@ -62,6 +63,7 @@ class Conflict(Error):
 
 class Unavailable(Error):
     """No node has responded in time. A write may or may not be applied."""
+    _may_be_applied = False  # as far as the client knows
 
 
 class LockLost(Error):
@@ -88,7 +90,7 @@ class TxnResult(NamedTuple):
 # ---- encodings ----
 
 def to_bytes(text: str | bytes) -> bytes:
-    return text if isinstance(text, bytes) else text.encode(errors="surrogateescape")
+    return bytes(text) if isinstance(text, (bytes, bytearray)) else text.encode(errors="surrogateescape")
 
 
 def _text(fields: dict[str, Any], name: str) -> str:
@@ -176,7 +178,7 @@ class _Deadline:
 
 def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterator[bytes]:
     """Reads the body. `timeout` gives the silence that is allowed before the next chunk."""
-    chunks = response.iter_content(1 << 16)
+    chunks = response.iter_content(8192)  # a slow link overruns a deadline by one chunk
     while (seconds := timeout()) > 0:
         with contextlib.suppress(AttributeError):  # the connection is already released
             response.raw.connection.sock.settimeout(seconds)
@@ -190,19 +192,19 @@ class _Rotation:
     """The node that all calls use, until one of them finds that it has failed."""
 
     def __init__(self, servers: list[str]) -> None:
-        self._count, self._cycle = len(servers), itertools.cycle(servers)
-        self.server = next(self._cycle)
+        self._servers, self._turn, self.server = servers, 0, servers[0]
 
     def leave(self, server: str) -> None:
         """If several calls name the same failed server, they skip only that one."""
-        for _ in range(self._count):
+        for _ in self._servers:
             if self.server == server:
-                self.server = next(self._cycle)
+                self._turn += 1
+                self.server = self._servers[self._turn % len(self._servers)]
 
 
 class _Lane:
     """Limits the attempts of one kind of request, and queues the others in order. Once every node has failed, it
-    only lets one probe pass at a time, until one succeeds. So an outage causes few new connections."""
+    only lets probes pass, and after the first success it widens slowly. So an outage causes few new connections."""
 
     def __init__(self, servers: list[str], size: int, max_waiting: int) -> None:
         self._servers, self._size, self._max_waiting = set(servers), size, max_waiting
@@ -211,7 +213,8 @@ class _Lane:
         self._waiting = collections.OrderedDict[threading.Event, float]()  # until when each may be retried
         self._failed: set[str] = set()  # since the last success
         self._reason = ""  # of the last failure
-        self._busy_since = self._next_probe = 0.0
+        self._full_since = self._last_success = self._next_probe = 0.0
+        self._recovered = -math.inf
         self._has_timer = False
 
     @contextlib.contextmanager
@@ -231,8 +234,10 @@ class _Lane:
 
     def succeed(self) -> None:
         with self._mutex:
+            if self._failed >= self._servers:
+                self._recovered = time.monotonic()
             self._failed.clear()
-            self._reason, self._next_probe = "", 0
+            self._reason, self._last_success = "", time.monotonic()
 
     def fail(self, server: str, reason: str) -> None:
         with self._mutex:
@@ -242,27 +247,31 @@ class _Lane:
     def close(self) -> None:
         with self._mutex:
             self._failed.clear()
-            self._reason = _CLOSED
+            self._reason, self._recovered = _CLOSED, -math.inf
             self._dismiss(math.inf)
 
     def _enqueue(self, waiter: threading.Event, retry_until: float) -> None:
         with self._mutex:
-            if not self._waiting:
-                self._busy_since = time.monotonic()
-            elif len(self._waiting) >= self._max_waiting and time.monotonic() > self._busy_since + _BURST_S:
+            now = time.monotonic()
+            if len(self._waiting) < self._max_waiting:
+                self._full_since = now
+            elif now > min(self._full_since + _BURST_S, max(self._full_since, self._last_success) + _STALL_S):
                 raise Unavailable(f"too many calls are waiting; {self._reason or 'all connections are busy'}")
             self._waiting[waiter] = retry_until
             self._admit()
 
     def _admit(self) -> None:
-        is_down, now = self._failed >= self._servers, time.monotonic()
-        while self._waiting and len(self._running) < self._size and not (is_down and now < self._next_probe):
+        now = time.monotonic()
+        width = 0 if self._failed >= self._servers else _RAMP_BEGIN + _RAMP_PER_S * (now - self._recovered)
+        while self._waiting and len(self._running) < self._size:
+            if len(self._running) >= width:
+                if now < self._next_probe:
+                    break
+                self._next_probe = now + _PROBE_S
             waiter, _ = self._waiting.popitem(last=False)
             self._running.add(waiter)
             waiter.set()
-            if is_down:
-                self._next_probe = now + _PROBE_S
-        if is_down and self._waiting and not self._has_timer:
+        if self._waiting and width < self._size and not self._has_timer:
             timer = threading.Timer(_PROBE_S, self._on_timer)
             timer.daemon = self._has_timer = True
             timer.start()
@@ -305,7 +314,6 @@ class _Connections:
         for scheme in "http://", "https://":
             adapter = requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=4 * max_connections)
             self.session.mount(scheme, adapter)
-        self.streams: set[_Stream] = set()
         self.leases: dict[int, _Renewed] = {}
 
 
@@ -324,14 +332,26 @@ class _PerProcess(Generic[_T]):
             self._values = {pid: self._values.setdefault(pid, self._create())}
         return self._values[pid]
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """multiprocessing may send a client to another process."""
+        return _PerProcess, (self._create,)
 
+
+_streams: set["_Stream"] = set()  # that are connected
 _caches: set["Cache"] = set()  # that a forked process continues
 
 
-def _continue_caches() -> None:
-    """A program may use only `on_change`, so this cannot wait for the first read."""
+def _after_fork() -> None:
+    """A program may use only `on_change`, so its cache cannot wait for the first read."""
+    while _streams:
+        _streams.pop().disown()
     for cache in _caches.copy():
         cache._start()
+
+
+def _in_background(function: Callable[..., object], *arguments: Any) -> None:
+    """Thread.start would wait for the thread. Under gevent, all greenlets would then run in the middle of a fork."""
+    _thread.start_new_thread(function, arguments)
 
 
 def _is_uwsgi_loading() -> bool:
@@ -353,7 +373,7 @@ def _in_each_uwsgi_worker(function: Callable[[], None]) -> None:
 
 
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_continue_caches)
+    os.register_at_fork(after_in_child=_after_fork)
 
 
 # ---- the client ----
@@ -375,7 +395,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
 
     def __init__(self, servers: str | Iterable[str] | None = None, *, token: str | None = None, ca: str | None = None,
                  cert: tuple[str, str] | None = None, timeout: float = 3, retry_for: float = 120,
-                 deadline: float | None = None, max_connections: int = 64, max_waiting: int = 10_000) -> None:
+                 deadline: float | None = None, max_connections: int = 128, max_waiting: int = 10_000) -> None:
         urls = _server_urls(servers)
         if retry_for > 300:
             raise ValueError("retry_for must be at most 300 s, because an idempotency key is forgotten later")
@@ -386,7 +406,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         self._servers = urls
         self._token = (os.environ.get("CONURE_TOKEN", "") if token is None else token).strip()
         self._tls: dict[str, Any] = {"verify": ca or True, "cert": cert}  # the environment overrides a session's
-        self._timeout, self._retry_for = timeout, retry_for
+        self._timeout, self._retry_for = timeout or 3600, retry_for
         self._default_deadline = math.inf if deadline is None else deadline
         self._rotation = _Rotation(urls)
         self._local_rotation = _Rotation(urls)  # it stays at a node that responds, also without a quorum
@@ -399,11 +419,13 @@ class Client(contextlib.AbstractContextManager["Client"]):
         connections = self._connections.get()
         for lane in connections.lanes.values():
             lane.close()
-        for stream in connections.streams.copy():
-            stream.hang_up()
+        for stream in _streams.copy():
+            if stream.client is self:
+                stream.hang_up()
+        limit = _Deadline(self._timeout)  # for all leases together
         for lease in connections.leases.copy().values():
             if isinstance(lease, Lease):
-                lease.close()
+                lease.close(deadline=limit.left())
         connections.session.close()
 
     def __exit__(self, *_: object) -> None:
@@ -508,8 +530,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
         keys, _ = self._range(deadline, start=to_bytes(key), end=to_bytes(key) + b"\0", leases=True, **params)
         return keys[0] if keys else {}
 
-    def _range(self, deadline: float | None, **params: Any) -> tuple[list[dict[str, Any]], dict[str, Any]]:
-        response = _checked(self.request("GET", "/kv", params=params, deadline=deadline))
+    def _range(self, deadline: float | None, timeout: float | None = None,
+               **params: Any) -> tuple[list[dict[str, Any]], dict[str, Any]]:
+        response = _checked(self.request("GET", "/kv", params=params, timeout=timeout, deadline=deadline))
         *keys, summary = map(json.loads, response.content.splitlines())
         if "count" not in summary:
             raise Unavailable(f"the scan was cut short: {summary.get('detail')}")
@@ -552,7 +575,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         owner = f"{socket.gethostname()} pid {os.getpid()}" if owner is None else owner
         limit = _Deadline(max(wait, 0) + self._default_deadline if deadline is None else deadline)
         wait_until = time.monotonic() + wait if deadline is None else min(time.monotonic() + wait, limit.last_start)
-        lock = self._acquire(path, ttl, owner, wait_until if wait > 0 else None, limit)
+        lock = _Acquisition(self, path, ttl, owner, wait_until if wait > 0 else None, limit).run()
         try:
             if self._is_closed:
                 raise Error(_CLOSED)
@@ -563,31 +586,6 @@ class Client(contextlib.AbstractContextManager["Client"]):
         if was_lost and not lock._has_reported_loss:
             raise LockLost("the lock was lost before the end of its block, so another client may have held it")
 
-    def _acquire(self, path: str, ttl: float, owner: str, wait_until: float | None, limit: _Deadline) -> "Lock":
-        """A node that waits is as silent as a failed one. So this hangs up regularly, checks the node, and asks
-        again. The idempotency key keeps its place in the queue."""
-        key, sent = str(uuid.uuid4()), time.monotonic()
-        while not self._is_closed:
-            wait = None if wait_until is None else min(max(wait_until - time.monotonic(), 0.001), 60)
-            is_last = (wait or 0) < _LOCK_POLL_S
-            params = {"ttl": _duration(ttl), "wait": _duration(wait), "client": owner}
-            try:
-                response = self.request("POST", path, params=params, headers={"Idempotency-Key": key},
-                                        timeout=(wait or 0) + self._timeout if is_last else _LOCK_POLL_S,
-                                        retry_for=None if is_last else 1, deadline=limit.left())
-            except Unavailable:
-                if is_last:
-                    raise
-                self.request("GET", "/whoami", deadline=limit.left())  # the wait goes on while any node responds
-                continue
-            if response.status_code != 410:
-                granted = _checked(response).json()
-                lock = Lock(self, granted["fence"], granted["lease"], ttl)
-                if lock._begin(sent, limit):
-                    return lock
-            key, sent = str(uuid.uuid4()), time.monotonic()  # the lease has expired
-        raise Error(_CLOSED)
-
     # ---- requests ----
 
     def request(self, method: str, path: str, *, headers: Mapping[str, str | None] | None = None,
@@ -595,7 +593,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
                 **options: Any) -> requests.Response:
         """Any request of the HTTP API, with the options of requests. Returns the first response that is final."""
         options["headers"] = {"Idempotency-Key": None if method == "GET" else str(uuid.uuid4()), **(headers or {})}
-        call = _Call(self, method, path, options, timeout or self._timeout, self._deadline(deadline))
+        seconds: Any = timeout or self._timeout
+        seconds = max(filter(None, seconds)) if isinstance(seconds, tuple) else seconds  # as requests allows
+        call = _Call(self, method, path, options, seconds, self._deadline(deadline))
         return call.run(retry_for or self._retry_for)
 
     def use_next_server(self, failed: str | None = None) -> None:
@@ -606,9 +606,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
         if (left := limit.left()) <= 0:
             raise requests.ConnectTimeout("timed out")
         timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
-        settings: dict[str, Any] = self._tls | options | {"timeout": timeouts, "stream": True}
-        response = self._connections.get().session.request(method, url, allow_redirects=False, auth=self._authorize,
-                                                           **settings)
+        settings: dict[str, Any] = self._tls | {"auth": self._authorize} | options
+        settings |= {"timeout": timeouts, "stream": True, "allow_redirects": False}
+        response = self._connections.get().session.request(method, url, **settings)
         if not (options.get("stream") and response.status_code == 200):
             with response:
                 response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
@@ -635,6 +635,13 @@ class _Call:
         self._is_unknown = False  # whether an earlier attempt was applied
 
     def run(self, retry_for: float) -> requests.Response:
+        try:
+            return self._retry(retry_for)
+        except Unavailable as error:
+            error._may_be_applied = self._is_unknown
+            raise
+
+    def _retry(self, retry_for: float) -> requests.Response:
         if self._limit.left() <= 0:
             raise Unavailable("the deadline has passed")
         servers = len(self._client._servers)
@@ -729,34 +736,36 @@ class _Stream:
 
     def __init__(self, client: Client, prefix: str | bytes, known_keys: Iterable[str] | None = None) -> None:
         """With `known_keys`, it continues another watch."""
-        self._client, self._prefix = client, to_bytes(prefix)
+        self.client, self._prefix = client, to_bytes(prefix)
         self._keys, self._last_id = set(known_keys or ()), "0"
         self._may_fail, self._is_first = known_keys is None, True
         self._limit = _Deadline(math.inf)
         self._socket: socket.socket | None = None
-        self._pid = 0  # of the process that has connected
+        self._descriptor = self._pid = 0  # of the response, and of the process that has requested it
         self._is_interrupted = self.is_closed = False
 
     def changes(self, deadline: float | None) -> Generator[Changes, None, None]:
         if self._may_fail:
-            self._limit = self._client._deadline(deadline)
-        retry_until = min(time.monotonic() + self._client._retry_for, self._limit.last_start)
+            self._limit = self.client._deadline(deadline)
+        retry_until = min(time.monotonic() + self.client._retry_for, self._limit.last_start)
         while not self._has_ended():
             server = ""
             try:
                 with self._connect() as chunks:
-                    server = self._client._rotation.server
+                    server = self.client._rotation.server
                     yield from self._revisions(_events(chunks))
             except (Error, requests.RequestException) as error:
                 if self._has_ended():
                     break
                 if not self._outlasts(error, retry_until):
                     raise
+                if getattr(error, "status", 0):  # this node has refused the watch
+                    server = self.client._rotation.server
                 if not self._may_fail and not self._is_interrupted:
                     _log.warning("resuming after: %s", error)
                 self._is_interrupted = True
             if not self._has_ended():
-                self._client._rotation.leave(server)
+                self.client._rotation.leave(server)
                 time.sleep(max(min(random.uniform(0.1, 0.3), self._limit.left()), 0))
         if not self.is_closed:
             raise Error(_CLOSED)
@@ -767,8 +776,14 @@ class _Stream:
             with contextlib.suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
 
+    def disown(self) -> None:
+        """Under gevent, the parent's reader also runs in a forked process, where it would take the parent's data."""
+        with contextlib.suppress(OSError), socket.socket() as unconnected:
+            if self._socket and os.path.sameopenfile(self._socket.fileno(), self._descriptor):
+                os.dup2(unconnected.fileno(), self._descriptor, inheritable=False)
+
     def _has_ended(self) -> bool:
-        return self.is_closed or self._client._is_closed
+        return self.is_closed or self.client._is_closed
 
     def _outlasts(self, error: Exception, retry_until: float) -> bool:
         """Once the program has the keys, only a refusal of this very request ends the watch."""
@@ -780,19 +795,18 @@ class _Stream:
 
     @contextlib.contextmanager
     def _connect(self) -> Iterator[Iterator[bytes]]:
-        client, timeout = self._client, max(self._client._timeout, 2 * _HEARTBEAT_S)
+        client, timeout = self.client, max(self.client._timeout, 2 * _HEARTBEAT_S)
         headers = {"Last-Event-ID": self._last_id, "X-Conure-Heartbeat": str(_HEARTBEAT_S)}
         retry_for = min(client._retry_for, 1)  # so that it notices `close`
         response = client.request("GET", "/watch", params={"prefix": self._prefix, "initial": True}, headers=headers,
                                   stream=True, timeout=timeout, retry_for=retry_for, deadline=self._limit.left())
-        streams = client._connections.get().streams
         with _checked(response), socket.fromfd(response.raw.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
-            self._socket, self._pid = copy, os.getpid()
-            streams.add(self)
+            self._socket, self._descriptor, self._pid = copy, response.raw.fileno(), os.getpid()
+            _streams.add(self)
             try:
                 yield _chunks(response, lambda: 0 if self._has_ended() else min(timeout, self._limit.left()))
             finally:
-                streams.discard(self)
+                _streams.discard(self)
                 self.hang_up()  # a forked process may have a copy of the socket
 
     def _revisions(self, events: Iterator[dict[str, str]]) -> Iterator[Changes]:
@@ -845,7 +859,6 @@ class _Follower:
         self.starting = threading.RLock()  # on_change reads the cache meanwhile
         self.is_starting = self.has_started = False
         self.has_notified = threading.Event()
-        self.watch: Watch | None = None
 
 
 class Cache(contextlib.AbstractContextManager["Cache"]):
@@ -857,23 +870,24 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
             raise Error("a cache needs a thread: start uWSGI with --enable-threads")
         self._client, self._prefix, self._on_change, self._on_error = client, prefix, on_change, on_error
-        watch = client.watch(prefix, deadline=deadline)
-        self._values = {key: value for key, value in next(watch).items() if value is not None}
+        self._watch = client.watch(prefix, deadline=deadline)
+        self._values = {key: value for key, value in next(self._watch).items() if value is not None}
         self._follower = _PerProcess(_Follower)
         self._must_notify = True  # on_change has not seen these values
+        self._unfinished: Changes = {}  # that a fork has interrupted
         self._failure = ""  # of on_change; the next change clears it
         self._end = ""  # why it has stopped permanently
         if _is_uwsgi_loading():
-            watch.close()
+            self._watch.close()
             self._notify()
             _in_each_uwsgi_worker(self._start_late)
         else:
-            self._start(watch)
+            self._start(is_continued=False)
             self._follower.get().has_notified.wait(client._timeout)  # on_change may itself wait for the caller
 
-    def get(self, key: str) -> str | None:
+    def get(self, key: str | bytes) -> str | None:
         with self._checked_mutex():
-            return self._values.get(key)
+            return self._values.get(key.decode(errors="surrogateescape") if isinstance(key, bytes) else key)
 
     def snapshot(self) -> dict[str, str]:
         """A copy of all keys at one revision."""
@@ -884,8 +898,7 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         """Ends the thread, and frees the connection."""
         self._end = self._end or "it is closed"
         _caches.discard(self)
-        if watch := self._follower.get().watch:
-            watch.close()
+        self._watch.close()
 
     def __exit__(self, *_: object) -> None:
         self.close()
@@ -898,13 +911,15 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
             raise Error(f"the cache has stopped: {reason}")
         return follower.mutex
 
-    def _start(self, watch: Watch | None = None) -> None:
-        follower = self._follower.get()
-        follower.watch = watch or Watch(_Stream(self._client, self._prefix, self._values))
-        follower.has_started = True
+    def _start(self, is_continued: bool = True) -> None:
+        if self._unfinished:
+            self._apply(self._unfinished)
+        if is_continued:
+            self._watch._stream.is_closed = True  # under gevent, the parent's thread also runs here
+            self._watch = Watch(_Stream(self._client, self._prefix, self._values))
+        self._follower.get().has_started = True
         _caches.add(self)
-        threading.Thread(target=self._follow, args=[follower.watch, watch is None], name="conuredb cache",
-                         daemon=True).start()
+        _in_background(self._follow, self._watch, is_continued)
 
     def _start_late(self) -> None:
         """The inherited values may be days old. A stale read renews them, also without a quorum."""
@@ -914,8 +929,9 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
                 return
             follower.is_starting = True
             try:
-                page = self._client.scan(self._prefix, stale=True, deadline=2 * self._client._timeout)
-                self._replace({entry.key: entry.value for entry in page})
+                timeout = self._client._timeout
+                keys, _ = self._client._range(2 * timeout, timeout / 3, prefix=to_bytes(self._prefix), stale=True)
+                self._replace({entry.key: entry.value for entry in map(_entry, keys)})
                 self._notify()
             except Error as error:
                 _log.warning("the cache begins with the values of the parent process: %s", error)
@@ -938,20 +954,22 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
             if str(error) != _CLOSED and not self._report(error):
                 _log.exception("the cache has stopped")
         finally:
-            self.close()
+            if watch is self._watch:
+                self.close()
 
     def _replace(self, values: dict[str, str]) -> None:
         self._must_notify |= values != self._values
-        self._values = values
+        self._values, self._unfinished = values, {}
 
     def _apply(self, changes: Changes) -> None:
-        self._must_notify = True
+        self._must_notify, self._unfinished = True, changes
         with self._follower.get().mutex:
             for key, value in changes.items():
                 if value is None:
                     self._values.pop(key, None)
                 else:
                     self._values[key] = value
+        self._unfinished = {}
 
     def _notify(self) -> None:
         if not self._must_notify or self._end:
@@ -1012,30 +1030,36 @@ class _Renewed:
 
     def _start_renewals(self) -> None:
         self._client._connections.get().leases[self._id] = self
-        threading.Thread(target=self._keep_alive, name="conuredb lease", daemon=True).start()
+        _in_background(self._keep_alive)
 
     def _keep_alive(self) -> None:
-        while not self._has_ended.wait(self._ttl / 10):
+        while not self._has_ended.wait(self._ttl / 10) and self._pid == os.getpid():
             try:
-                is_lost = not self.renew(deadline=math.inf)
+                is_lost = not self.renew(deadline=self._ttl)
             except Error as error:
                 is_lost = error.status in (401, 403) and time.monotonic() >= self.valid_until
             if is_lost:
                 self._has_ended.set()
 
     def _release(self, path: str, deadline: float | None) -> bool:
-        """Returns whether the lease was lost before. If no node responds, it expires, and the clock decides."""
+        """Returns whether the lease was lost before. If no node responds, the clock decides."""
         if self._pid != os.getpid():
             return False
         valid_until, ended = self.valid_until, time.monotonic()
         self._has_ended.set()
         self._client._connections.get().leases.pop(self._id, None)
-        status = 0
-        with contextlib.suppress(Error):
-            retry_for = min(self._ttl, self._client._retry_for)
-            status = self._client.request("DELETE", path, retry_for=retry_for, deadline=deadline).status_code
+        limit = self._client._deadline(deadline)
+        status = self._delete(path, min(self._ttl, self._client._retry_for), limit.left())
+        if not status and limit.end < math.inf:  # a lease does not age in an outage, so it would outlast that
+            _in_background(self._delete, path, self._client._retry_for, math.inf)
         was_revoked = status == 404 and time.monotonic() < valid_until
         return was_revoked or (status != 200 and ended >= valid_until)
+
+    def _delete(self, path: str, retry_for: float, deadline: float) -> int:
+        try:
+            return self._client.request("DELETE", path, retry_for=retry_for, deadline=deadline).status_code
+        except Error:
+            return 0
 
 
 class Lease(_Renewed, contextlib.AbstractContextManager["Lease"]):
@@ -1060,3 +1084,58 @@ class Lock(_Renewed):
     def __init__(self, client: Client, fence: int, lease: int, ttl: float) -> None:
         super().__init__(client, lease, ttl)
         self.fence, self.lease = fence, lease
+
+
+class _Acquisition:
+    """The requests for one lock. A node that waits is as silent as a failed one. So this hangs up regularly, checks
+    the node, and asks again. The idempotency key keeps its place in the queue."""
+
+    def __init__(self, client: Client, path: str, ttl: float, owner: str, wait_until: float | None,
+                 limit: _Deadline) -> None:
+        self._client, self._path, self._ttl, self._owner = client, path, ttl, owner
+        self._wait_until, self._limit = wait_until, limit
+        self._key, self._may_have_lease = "", False
+
+    def run(self) -> Lock:
+        try:
+            while True:
+                sent, response = time.monotonic(), self._wait()
+                if response.status_code != 410:  # the lease has expired
+                    granted, self._may_have_lease = _checked(response).json(), True
+                    lock = Lock(self._client, granted["fence"], granted["lease"], self._ttl)
+                    if lock._begin(sent, self._limit):
+                        return lock
+        except Error as error:
+            if self._may_have_lease and self._client._is_closed:  # the program may be about to exit
+                self._withdraw()
+            elif self._may_have_lease and isinstance(error, Unavailable) and self._limit.end < math.inf:
+                _in_background(self._withdraw)
+            raise
+
+    def _wait(self) -> requests.Response:
+        client, limit = self._client, self._limit
+        self._key = str(uuid.uuid4())
+        while not client._is_closed:
+            wait = min(max((self._wait_until or 0) - time.monotonic(), 0.001), 60)
+            is_last = wait < _LOCK_POLL_S
+            try:
+                if is_last:
+                    return self._ask(wait, timeout=wait + client._timeout, deadline=limit.left())
+                return self._ask(wait, timeout=_LOCK_POLL_S, retry_for=1, deadline=limit.left())
+            except Unavailable as error:
+                self._may_have_lease |= error._may_be_applied
+                if is_last:
+                    raise
+            client.request("GET", "/whoami", deadline=limit.left())  # the wait goes on while any node responds
+        raise Error(_CLOSED)
+
+    def _withdraw(self) -> None:
+        """Otherwise, the lock might go to this request after the outage, and block all others for its TTL."""
+        with contextlib.suppress(Error):
+            lease = _checked(self._ask(0.001, deadline=math.inf)).json()["lease"]
+            self._client.request("DELETE", self._path, params={"lease": lease}, deadline=math.inf)
+
+    def _ask(self, wait: float, **options: Any) -> requests.Response:
+        params = {"ttl": _duration(self._ttl), "wait": self._wait_until and _duration(wait), "client": self._owner}
+        return self._client.request("POST", self._path, params=params, headers={"Idempotency-Key": self._key},
+                                    **options)

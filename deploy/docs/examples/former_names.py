@@ -1,16 +1,16 @@
 """What programs import from the examples of release 0.7. A new program needs only conuredb.py."""
 import contextlib
 import json
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 import requests
 
 import conuredb
-from cluster import call, db
+from cluster import call, configured, db
 
 HEARTBEAT_S, SILENCE_S = 2, 4
-TTL_S, RENEW_S, WAIT_S = 30, 2, 60
 
 
 class HTTPError(conuredb.Error, requests.HTTPError):
@@ -19,6 +19,8 @@ class HTTPError(conuredb.Error, requests.HTTPError):
 
 @contextlib.contextmanager
 def http_errors() -> Iterator[None]:
+    """Also applies the settings of cluster.py."""
+    configured()
     try:
         yield
     except conuredb.Error as error:
@@ -48,19 +50,25 @@ def load(prefix: str) -> tuple[dict[str, str], str]:
     return changed({}, lines), str(lines[-1]["revision"])
 
 
+def lock_ttl() -> float:
+    """A program may assign it after the import."""
+    return getattr(sys.modules.get("lock"), "TTL_S", 30)
+
+
 class Lock(conuredb.Lock):
     def __init__(self, fence: int, lease: int) -> None:
-        super().__init__(db, fence, lease, TTL_S)
+        super().__init__(db, fence, lease, lock_ttl())
 
 
 def acquire(path: str) -> conuredb.Lock:
     """The caller renews and releases the lock."""
     with http_errors():
-        return db._acquire(path, TTL_S, "", float("inf"), db._deadline(None))
+        return conuredb._Acquisition(db, path, lock_ttl(), "", float("inf"), db._deadline(None)).run()
 
 
 @contextlib.contextmanager
 def locked(name: str, **options: Any) -> Iterator[conuredb.Lock]:
+    options.setdefault("ttl", lock_ttl())
     with contextlib.ExitStack() as at_end:
         with http_errors():
             lock = at_end.enter_context(db.lock(name, **options))

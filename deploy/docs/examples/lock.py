@@ -5,11 +5,14 @@ usage: lock.py NAME KEY
 import json
 import sys
 
-from cluster import db
+from cluster import Unavailable, call, db
+from compare_and_swap import update
 from conuredb import LockLost
-from former_names import RENEW_S, TTL_S, WAIT_S, Lock, acquire, http_errors, locked
+from former_names import Lock, acquire, http_errors, locked
 
-__all__ = ["RENEW_S", "TTL_S", "WAIT_S", "Lock", "LockLost", "acquire", "append", "locked"]
+# For programs that were written for earlier releases.
+__all__ = ["Lock", "LockLost", "TTL_S", "Unavailable", "acquire", "append", "call", "locked", "update"]
+TTL_S, RENEW_S, WAIT_S = 30, 2, 60
 
 
 def append(key: str, line: str, fence: int) -> None:

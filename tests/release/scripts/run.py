@@ -48,8 +48,8 @@ def select(tests):
 
 
 def prepare(old, build, tests):
-    """Builds the tests, and puts today's programs where they expect those of their release, which are never built.
-    Returns the modification time of each copy."""
+    """Builds the tests, and puts today's programs and clients where they expect those of their release, which are
+    never built. Returns the modification time of each copy."""
     needed = {target for test in tests for target in test["depends"]}
     originals, targets = {}, []
     for target in introspect(old, "targets"):
@@ -62,6 +62,9 @@ def prepare(old, build, tests):
             targets.append(path.relative_to(old))
     if targets:
         subprocess.run(["ninja", "--quiet", "-C", old, *targets], check=True)
+    for client in Path(__file__).resolve().parents[3].glob("deploy/clients/conuredb.*"):
+        if (released := old.parent / "source/deploy/docs/examples" / client.name).exists():
+            originals[released] = client
     for copy, original in originals.items():
         copy.unlink(missing_ok=True)
         shutil.copy(original, copy)

@@ -4,92 +4,20 @@
 usage: calls.py BUILD python|typescript [CLASS[.TEST]]
 """
 import contextlib
-import http.server
 import json
-import os
-import subprocess
-import sys
-import tempfile
-import threading
 import time
-import unittest
 
 from support.lib.cluster import Cluster
+from support.lib.etcd_clients import Json
 from support.lib.node import STABLE_LEADER, Node
-from support.lib.pki import Pki
 from support.lib.ports import free_ports
 from support.lib.process import frozen
 from support.lib.relay import Relay
-from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
-from system.libraries.languages import LANGUAGES, Driver, Failure
+from system.libraries.cases import BUILD, COMMAND, FOLDER, PKI, Case, Secure, main
+from system.libraries.languages import Driver
 
-BUILD, LANGUAGE = os.path.abspath(sys.argv[1]), sys.argv[2]
-FOLDER = tempfile.TemporaryDirectory(prefix="conure-libraries-")
-COMMAND = LANGUAGES[LANGUAGE](FOLDER.name)
-PKI = Pki(FOLDER.name, ["127.0.0.1"])
 ODD = ["", "\ufeffbom", "a b+c&d=e%2F#?/../", "ü😀\u2028\n\r\n", "nul\0", "\udcff\udcfe\0binary", "__proto__"]
-
-
-def only_in_python(test):
-    return test if LANGUAGE == "python" else None
-
-
-class Case(unittest.TestCase):
-    def driver(self, *servers, environment=None, **options):
-        db = self.enterContext(Driver(COMMAND("driver"), environment))
-        db.connect(servers=[getattr(server, "url", server) for server in servers], **options)
-        return db
-
-    @contextlib.contextmanager
-    def raises(self, kind, text=""):
-        with self.assertRaisesRegex(Failure, text) as caught:
-            yield
-        self.assertRegex(caught.exception.kind, f"^({kind})$", caught.exception)
-
-    def server(self, respond):
-        """Its `requests` are the methods and the tokens. `respond` returns a status and headers, or None to hang up."""
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                server.requests.append((self.command, self.headers["Authorization"]))
-                self.body = self.rfile.read(int(self.headers["Content-Length"] or 0))
-                if response := respond(self):
-                    self.send_response_only(response[0])
-                    for field in {"Content-Length": 0, "Connection": "close", **response[1]}.items():
-                        self.send_header(*field)
-                    self.end_headers()
-            do_PUT = do_POST = do_DELETE = do_GET
-
-            def log_message(self, *_):
-                pass
-
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
-        server.url, server.requests = f"http://127.0.0.1:{server.server_port}", []
-        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
-        self.addCleanup(server.shutdown)
-        return server
-
-
-class Secure(Case):
-    """The client's token has only the prefix app/."""
-
-    @classmethod
-    def setUpClass(cls):
-        cls.node = cls.enterClassContext(Node(BUILD, "--history=256KiB", has_etcd=False, tls_cert=PKI.server_cert,
-                                              tls_key=PKI.server_key))
-        cls.token = cls.node.shell("token", "create", "app", "--read", "app/", "--write", "app/")
-
-    def client(self, *servers, **options):
-        return self.driver(*servers or [self.node], **{"token": self.token, "ca": PKI.ca} | options)
-
-    def setUp(self):
-        self.db, self.key = self.client(), f"app/{self._testMethodName}"
-
-    def admin(self, target):
-        return json.loads(self.node.admin_get(target).splitlines()[0])
-
-    def lease_of(self, key):
-        return self.admin(f"/leases/{self.admin(f'/kv?prefix={key}&leases=true')['lease']}")
 
 
 class Keys(Secure):
@@ -106,6 +34,29 @@ class Keys(Secure):
         self.assertEqual(db.get(key), {"key": key, "value": "b", "revision": second})
         db.delete(key, if_revision=second)
         self.assertIsNone(db.get(key))
+
+    def test_condition_from_get(self):
+        db, key = self.db, self.key
+        for _ in "missing", "present":
+            db.remember(key)
+            db.put(key, "mine", if_unchanged=True)
+            with self.raises("Conflict"):
+                db.put(key, "late", if_unchanged=True)
+            with self.raises("Conflict"):
+                db.delete(key, if_unchanged=True)
+        self.assertEqual(db.remember(key)["value"], "mine")
+        for other, options in (key + "2", {}), (key, {"if_revision": 1}):
+            with self.raises("ValueError|TypeError", "nchanged"):
+                db.put(other, "wrong", if_unchanged=True, **options)
+        db.delete(key, if_unchanged=True)
+        self.assertIsNone(db.get(key))
+
+    def test_delete_prefix(self):
+        self.db.txn([], [{"put": {"key": self.key + end, "value": ""}} for end in ("/a", "/\udcff", "0")], [])
+        self.assertEqual([self.db.delete_prefix(self.key + "/") for _ in "12"], [2, 0])
+        with self.raises("Error", "400|403"):
+            self.db.delete_prefix("")
+        self.assertEqual(len(self.db.scan(self.key)), 1)
 
     def test_any_bytes_survive_each_call(self):
         db, values = self.db, {self.key + text: text for text in ODD} | {self.key.ljust(1024, "%"): "longest"}
@@ -127,6 +78,15 @@ class Keys(Secure):
         self.db.txn([], [{"put": {"key": key, "value": ""}} for key in keys], [])
         for options, expected in ({}, keys), ({"after": keys[1], "limit": 2}, keys[2:4]), ({"after": keys[4]}, []):
             self.assertEqual([entry["key"] for entry in self.db.scan(self.key, **options)], expected)
+
+    def test_pages_at_one_revision(self):
+        keys = [f"{self.key}/{i}" for i in range(3)]
+        self.db.txn([], [{"put": {"key": key, "value": "old"}} for key in keys], [])
+        first = self.db.page(self.key, limit=2, stale=True)
+        self.db.txn([], [{"put": {"key": key, "value": "new"}} for key in (keys[2], self.key + "/3")], [])
+        second = self.db.page(self.key, limit=2, stale=True, after=keys[1], at=first["revision"])
+        self.assertEqual((first["more"], first["values"]), (True, ["old", "old"]))
+        self.assertEqual(second, {"revision": first["revision"], "more": False, "values": ["old"]})
 
     def test_other_branch_of_a_transaction(self):
         result = self.db.txn([{"key": self.key, "exists": True}], [{"delete": {"key": self.key}}],
@@ -188,6 +148,38 @@ class Keys(Secure):
             self.db.put(self.key, "1", lease=lease)
 
 
+class ForeignData(Case):
+    def test_leases_of_etcd_clients(self):
+        node = self.enterContext(Node(BUILD))
+        db, etcd = self.driver(node, retry_for=5), Json(node.etcd)
+        for lease in 7, 2**53 + 1, 2**63 - 1, -2:
+            key = f"leased/{lease}"
+            etcd.call("LeaseGrant", ID=lease, TTL=5000)
+            etcd.call("Put", key=key.encode(), value=b"1", lease=lease)
+            self.assertEqual(db.update(key, "increment"), "2")
+            self.assertEqual(node.lease_of(key)["id"], lease % 2**64)
+
+    def test_revision_above_53_bits(self):
+        """As after a migration from an etcd whose revision was raised."""
+        revision, seen = 2**60 + 1, []
+        entry = {"key": "k", "value": f'"revision":{revision}', "revision": revision}
+
+        def respond(request):
+            seen.append(f"{request.path} {request.headers['If-Match']} {request.body}")
+            lines = {"GET": [entry, {"count": 1, "more": False, "revision": revision}], "PUT": [],
+                     "POST": [{"succeeded": True, "revision": revision, "results": []}]}[request.command]
+            body = "".join(json.dumps(line, separators=(",", ":")) + "\n" for line in lines)
+            return 200, {"X-Conure-Revision": revision}, body.encode()
+
+        db = self.driver(self.server(respond))
+        self.assertEqual(db.remember("k"), entry)
+        self.assertEqual(db.put("k", "v", if_unchanged=True), revision)
+        self.assertEqual(db.txn([{"key": "k", "revision": revision}], [], [])["revision"], revision)
+        self.assertEqual(db.page("k", at=revision)["revision"], revision)
+        for request, text in zip(seen[1:], [f'"{revision}"', f'"revision": ?{revision}}}', f"at={revision}"]):
+            self.assertRegex(request, text)
+
+
 class Watches(Secure):
     def test_lost_history(self):
         kept, removed, added = (f"{self.key}/{name}" for name in "abc")
@@ -218,6 +210,44 @@ class Watches(Secure):
             wait_for("the cache stops", lambda: self.db.cached("app/none"))
         self.assertRegex(self.db.end(), "(?s)the cache has stopped.*callback")
 
+    def test_cache_resumes_with_the_correction(self):
+        self.db.put(self.key, "1")
+        self.db.checking_cache(self.key)
+        self.db.put(self.key, "typo")
+        with self.raises("Error", "the cache has stopped.*typo"):
+            wait_for("the cache stops", lambda: not self.db.cached(self.key))
+        self.db.put(self.key, "2")
+        self.assertEqual([self.db.change(), self.db.change(), self.db.cached(self.key)], [1, 2, "2"])
+
+    def test_cache_with_on_error_keeps_serving(self):
+        self.db.put(self.key, "typo")
+        db = self.client(token=self.node.shell("token", "create", "handled", "--read", "app/"))
+        db.checking_cache(self.key, has_on_error=True)
+        self.assertIn("typo", db.change()["detail"])
+        self.assertEqual(db.cached(self.key), "typo")
+        self.db.put(self.key, "2")
+        self.assertEqual(db.change(), 2)
+        self.node.shell("token", "delete", "handled")
+        self.assertEqual(db.change()["status"], 401)
+        with self.raises("Error", "the cache has stopped.*401"):
+            db.cached(self.key)
+        self.assertNotIn("stopped", db.end())
+
+    def test_one_cache_or_watch_ends(self):
+        self.wait_for_watches(0)
+        self.db.watch(self.key)
+        self.assertEqual([self.db.change(), self.db.cache(self.key + "/"), self.db.change()], [{}] * 3)
+        self.db.close_cache()
+        self.wait_for_watches(1)
+        with self.raises("Error", "it is closed"):
+            self.db.cached(self.key)
+        self.db.put(self.key, "1")
+        self.assertEqual(self.db.change(), {self.key: "1"})
+        self.db.close_watch()
+        self.assertEqual(self.db.change(), "end")
+        self.wait_for_watches(0)
+        self.assertEqual(self.db.end(), "")
+
     def test_close_ends_a_watch(self):
         self.db.watch(self.key)
         self.assertEqual(self.db.change(), {})
@@ -238,6 +268,48 @@ class Locks(Secure):
                 self.client().lock(self.key, wait=wait)
             self.assertGreaterEqual(time.monotonic() - began, wait)
             wait_for("it has left the queue", lambda: not self.state()["queue"])
+
+    def test_names(self):
+        for options, owner in ({"owner": "wéb 1"}, "wéb 1"), ({}, f" pid {self.db.process.pid}"):
+            self.db.lock(self.key, **options)
+            self.assertRegex(self.state()["owner"]["client"], f"{owner}$")
+            self.db.unlock()
+        db = self.client(token=self.node.shell("token", "create", "dots", "--all"))
+        for name in ".", "..", "a/../b":
+            db.lock(name)
+            self.assertIn(f'"name":"{name}"', self.node.admin_get("/locks?prefix="))
+            db.unlock()
+
+    def test_deadline_ends_the_wait(self):
+        self.db.lock(self.key)
+        with self.raises("Conflict|Unavailable"):
+            self.client().lock(self.key, deadline=1)
+        wait_for("it has left the queue", lambda: not self.state()["queue"])
+
+    def test_loss_is_reported_once(self):
+        for tell in None, lambda: wait_for("it notices", self.db.check), lambda: self.db.put(self.key, "", lease=lease):
+            lease = self.db.lock(self.key, ttl=5)["lease"]
+            self.db.request("DELETE", f"/leases/{lease}")
+            with self.raises("LockLost"):
+                (tell or self.db.unlock)()
+            if tell:
+                self.db.unlock()
+
+    def test_release_decides_after_missed_renewals(self):
+        """Only a node can tell whether the lock has lasted."""
+        def respond(request):
+            if request.command == "DELETE":
+                return release
+            return None if is_held else (200, {}, b'{"fence":1,"lease":2,"ttl_s":1}')
+
+        db = self.driver(self.server(respond), retry_for=0.01, timeout=PATIENCE_S)
+        for release, ttl, is_lost in ((200, {}), 1, False), ((404, {}), 1, True), (None, 1, True), (None, 5000, False):
+            is_held = False
+            db.lock(self.key, ttl=ttl)
+            is_held, began = True, time.monotonic()
+            wait_for("a short TTL has passed", lambda: ttl > 1 or time.monotonic() > began + 1.1)
+            with self.raises("LockLost") if is_lost else contextlib.nullcontext():
+                db.unlock()
 
     def test_waiter_keeps_its_place_and_leaves_a_failed_node(self):
         self.db.lock(self.key)
@@ -283,6 +355,31 @@ class Locks(Secure):
             self.db.check()
 
 
+class Leases(Secure):
+    def register(self, **options):
+        lease = self.db.lease(**options)
+        self.db.put(self.key, "10.0.0.5", lease=lease)
+        return lease
+
+    def test_renewal_and_loss(self):
+        lease, seen = self.register(ttl=5), [float("inf")]
+        wait_for("it is renewed", lambda: seen.append(self.lease_of(self.key)["remaining_s"]) or seen[-1] > seen[-2])
+        self.db.check()
+        self.client().request("DELETE", f"/leases/{lease}")
+        self.db.wait_for_lease()
+        with self.raises("LockLost"):
+            self.db.check()
+        self.db.close_lease()
+
+    def test_close_deletes_the_keys(self):
+        for close in self.db.close_lease, self.db.close:
+            self.register(ttl=5000)
+            close()
+            self.db.wait_for_lease()
+            wait_for("the key is gone", lambda: self.db.get(self.key) is None)
+        self.assertEqual(self.db.end(), "")
+
+
 class Connections(Secure):
     def test_reuse(self):
         relay = self.enterContext(Relay(self.node.url))
@@ -306,6 +403,19 @@ class Connections(Secure):
             "CONURE_TOKEN": f"{self.token}\r\n", "REQUESTS_CA_BUNDLE": PKI.ca, "NODE_EXTRA_CA_CERTS": PKI.ca}))
         db.connect()
         self.assertIsNone(db.get(self.key))
+
+    def test_settings_of_the_shell(self):
+        def get(**environment):
+            db = self.enterContext(Driver(COMMAND("driver"), environment))
+            db.connect(token=self.token)
+            return db.get(self.key)
+
+        self.assertIsNone(get(CONURE_SERVER=self.node.url, CONURE_CACERT=PKI.ca))
+        self.assertIsNone(get(CONURE_SERVERS=self.node.url, CONURE_SERVER="wrong:1", CONURE_CACERT="missing.pem",
+                              REQUESTS_CA_BUNDLE=PKI.ca, NODE_EXTRA_CA_CERTS=PKI.ca))
+        plain = self.server(lambda _: (418, {}))
+        with self.raises("Error", "418"):
+            get(CONURE_SERVER=f"127.0.0.1:{free_ports(1)[0]}, :{plain.server_port}", CONURE_CACERT="missing.pem")
 
     def test_mistakes_fail_at_once(self):
         other_ca = PKI.issue("other")[0]
@@ -335,21 +445,6 @@ class Connections(Secure):
         self.assertIsNone(self.driver(node, cert=PKI.cert, key=PKI.key, **options).get("a"))
         with self.raises("Error", "certificate"):
             self.driver(node, **options).get("a")
-
-    @only_in_python
-    def test_fork(self):
-        relay = self.enterContext(Relay(self.node.url))
-        script = f"""if True:
-            import conuredb, os
-            db = conuredb.Client("{relay.url}", token="{self.token}", ca="{PKI.ca}", timeout={PATIENCE_S})
-            cache = db.cache("{self.key}")
-            db.get("app/a")
-            if os.fork():
-                os.wait()
-            db.get("app/a")
-            print(cache.get("app/a"), flush=True)"""
-        output = subprocess.check_output([sys.executable, "-B", "-c", script], cwd=FOLDER.name, text=True)
-        self.assertEqual((output, relay.connections), ("None\nNone\n", 4))
 
 
 class Followers(Case):
@@ -417,5 +512,4 @@ class Followers(Case):
 
 
 if __name__ == "__main__":
-    with FOLDER:
-        run_tests(argv=[sys.argv[0], *sys.argv[3:]])
+    main()

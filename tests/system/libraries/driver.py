@@ -1,6 +1,6 @@
 """Makes the calls of conuredb.py that a test sends as lines of JSON: [name, arguments, options].
 
-Each gets a line with its "result" or its "error". A watch and a cache add lines with a "change".
+Each gets a line with its "result" or its "error". A watch, a cache and `many` add lines with a "change".
 """
 import contextlib
 import json
@@ -33,6 +33,30 @@ class Driver:
     def __getattr__(self, name):
         return getattr(self.db, name)
 
+    def call(self, name, arguments, options):
+        if "if_unchanged" in options:
+            options = options | {"if_unchanged": self.entry}
+        return plain(getattr(self, name)(*arguments, **options))
+
+    def many(self, count, name, *arguments, **options):
+        """Begins calls in parallel. Each reports "ok" or its failure."""
+        def call():
+            try:
+                self.call(name, arguments, options)
+                report(change="ok")
+            except conuredb.Error as error:
+                report(change=failure(error))
+        for _ in range(count):
+            threading.Thread(target=call, daemon=True).start()
+
+    def remember(self, key):
+        self.entry = self.db.get(key)
+        return self.entry
+
+    def page(self, prefix, **options):
+        page = self.db.scan(prefix, **options)
+        return {"revision": page.revision, "more": page.more, "values": [entry.value for entry in page]}
+
     def connect(self, cert=None, key=None, **options):
         self.db = conuredb.Client(cert=cert and (cert, key), **options)
 
@@ -53,17 +77,40 @@ class Driver:
         return values
 
     def watch(self, prefix):
+        self.changes = self.db.watch(prefix)
+
         def follow():
             try:
-                for changes in self.db.watch(prefix):
+                for changes in self.changes:
                     report(change=changes)
+                report(change="end")
             except conuredb.Error as error:
                 report(change=failure(error))
         threading.Thread(target=follow, daemon=True).start()
 
-    def cache(self, prefix):
-        self.copy = self.db.cache(prefix, lambda cache: report(change=cache.snapshot()))
+    def close_watch(self):
+        self.changes.close()
+
+    def cache(self, prefix, **options):
+        self.copy = self.db.cache(prefix, lambda cache: report(change=cache.snapshot()), **options)
         return self.copy.snapshot()
+
+    def checking_cache(self, key, has_on_error=False):
+        on_error = (lambda error: report(change=failure(error))) if has_on_error else None
+        self.copy = self.db.cache(key, lambda cache: report(change=int(cache.get(key))), on_error=on_error)
+
+    def close_cache(self):
+        self.copy.close()
+
+    def lease(self, **options):
+        self.held = self.db.lease(**options)
+        return self.held.id
+
+    def wait_for_lease(self):
+        self.held.wait()
+
+    def close_lease(self):
+        self.held.close()
 
     def failing_cache(self, prefix):
         self.copy = self.db.cache(prefix, lambda _: int("callback"))
@@ -87,6 +134,6 @@ if __name__ == "__main__":
     driver = Driver()
     for name, arguments, options in map(json.loads, sys.stdin):
         try:
-            report(result=plain(getattr(driver, name)(*arguments, **options)))
+            report(result=driver.call(name, arguments, options))
         except Exception as error:
             report(error=failure(error))

@@ -16,6 +16,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 EXAMPLES = HERE.parents[2] / "deploy/docs/examples"
 TSC = "tsc --strict --skipLibCheck --target es2022 --module es2022 --moduleResolution node --typeRoots none".split()
 NODE_TYPES = "declare module 'node:*';\ndeclare const process: any;\n"  # only Debian's Node.js includes the real ones
+WITHOUT_CAS = {name: value for name, value in os.environ.items()  # these take precedence over CONURE_CACERT
+               if name not in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")}
 
 
 def python(folder):
@@ -54,7 +56,7 @@ class Driver(contextlib.AbstractContextManager):
     def __init__(self, command, environment=None):
         self.log = tempfile.TemporaryFile("w+")
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log,
-                                        text=True, env=os.environ | (environment or {}))
+                                        text=True, env=WITHOUT_CAS | (environment or {}))
         self.responses, self.changes = queue.SimpleQueue(), queue.SimpleQueue()
         threading.Thread(target=self.collect, daemon=True).start()
 

@@ -1,6 +1,6 @@
 foreach language : ['python', 'typescript']
   arguments = [meson.project_build_root(), language]
-  foreach name : ['calls', 'failovers']
+  foreach name : ['calls', 'outages', 'idioms', 'failovers']
     test('client_' + name + '_' + language, find_program(name + '.py'), suite: 'integration', timeout: 900, depends: binaries,
       args: arguments, priority: 1)
   endforeach
@@ -9,3 +9,6 @@ foreach language : ['python', 'typescript']
   test('client_installed_' + language, find_program('installed.py'), suite: ['nightly', 'programs'], timeout: 1800,
     depends: binaries, args: arguments, env: downloads)
 endforeach
+test('client_runtimes', find_program('runtimes.py'), suite: ['nightly', 'programs'], timeout: 1800,
+  depends: binaries, args: meson.project_build_root(), env: downloads)
+subdir('web')

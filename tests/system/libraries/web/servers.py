@@ -155,7 +155,7 @@ class GunicornPreload(Gunicorn):
 
 class Node(Scenario, unittest.TestCase):
     rate, workers = 200, 1
-    open_max, connects_max, growth_mib_max = 400, 2000, 200  # 64 reads and 64 writes for each node
+    open_max, connects_max, growth_mib_max = 400, 2000, 200  # 128 reads for each of three nodes, and a few writes
 
     def command(self, address):
         return [*languages.typescript(self.folder)("shop"), address]

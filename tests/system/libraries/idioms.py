@@ -1,0 +1,271 @@
+#!/usr/bin/python3
+"""Small programs for what is particular to a language: forks, signals, untyped arguments, and the manual's excerpts.
+
+usage: idioms.py BUILD python|typescript [CLASS[.TEST]]
+"""
+import pathlib
+import re
+
+from support.lib.relay import Relay
+from system.libraries.cases import LANGUAGE, Secure, main, only_in
+
+MANUAL = (pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/clients.md").read_text()
+UNTIL = """
+import os, sys, threading, time
+def until(condition):
+    while not condition():
+        time.sleep(0.01)
+"""
+
+
+@only_in("python")
+class Python(Secure):
+    def run_python(self, text, **environment):
+        return self.program(UNTIL + "if True:" + text, **environment)
+
+    def test_forked_worker_has_its_own_connections_and_follows(self):
+        """libc's fork, as in uWSGI, does not tell Python. A program that only has on_change needs that."""
+        for fork, read in ("os.fork", "seen[-1]"), ("ctypes.PyDLL(None).fork", "cache.get(key)"):
+            self.run_python(f"""
+                import ctypes
+                seen = []
+                db.put(key, "parent")
+                cache = db.cache(key, lambda cache: seen.append(cache.get(key)))
+                assert seen == ["parent"]
+                time.sleep(0.1)  # the cache's thread lets go of the interpreter
+                if not {fork}():
+                    db.put(key, "child")
+                    until(lambda: {read} == "child")
+                    cache.close()
+                    db.close()
+                    os._exit(seen != ["parent", "child"])
+                assert os.wait()[1] == 0
+                db.put(key, "parent again")
+                until(lambda: cache.get(key) == "parent again")""")
+
+    def test_child_leaves_the_parents_connections_alone(self):
+        relay = self.enterContext(Relay(self.node.url))
+        output = self.run_python("""
+            watch = db.watch(key)
+            next(watch)
+            db.get(key)
+            if is_parent := os.fork():
+                os.wait()
+            else:
+                db.put(key, "1")
+            print(next(watch)[key], db.get(key).value, flush=True)""", CONURE_SERVERS=relay.url)
+        self.assertEqual((output, relay.connections), ("1 1\n1 1\n", 4))
+
+    def test_child_sees_no_half_of_a_revision(self):
+        """The fork happens when the cache's thread has applied one of two changes."""
+        self.assertEqual(self.run_python("""
+            class Pausing(dict):
+                def __setitem__(self, key, value):
+                    super().__setitem__(key, value)
+                    if os.getpid() == parent:
+                        is_halfway.set()
+                        threading.Event().wait()
+            parent, is_halfway, cache = os.getpid(), threading.Event(), db.cache(key)
+            cache._values = Pausing()
+            db.txn([], [{"put": {"key": key + name, "value": ""}} for name in "ab"])
+            is_halfway.wait()
+            if not os.fork():
+                print(len(cache.snapshot()), flush=True)
+                os._exit(0)
+            os.wait()"""), "2\n")
+
+    def test_client_in_a_pool_of_processes(self):
+        self.assertEqual(self.run_python("""
+            import multiprocessing
+            db.put(key, "1")
+            with multiprocessing.get_context("fork").Pool(1) as pool, db.cache(key) as cache:
+                print(pool.apply(db.get, [key]).value, cache.get(key.encode()))
+            print(db.request("GET", "/kv/" + key, timeout=(60, 100)).text)"""), "1 1\n1\n")
+
+    def test_child_does_not_own_a_lock_or_lease(self):
+        self.assertEqual(self.run_python("""
+            with db.lock(key) as lock, db.lease() as lease:
+                if os.fork():
+                    os.wait()
+                    print(lock.renew(), lease.renew())
+                for held in lock, lease:
+                    try:
+                        held.check()
+                    except conuredb.LockLost as error:
+                        print(error, flush=True)
+            db.close()"""), 2 * "the lease belongs to the parent process\n" + "True True\n")
+
+    def test_usual_ways_to_end_a_watch(self):
+        self.run_python("""
+            def connections():
+                return [len(os.listdir(f"/proc/self/{what}")) for what in ("fd", "task")]
+            before = connections()
+            for changes in db.watch(key):
+                break
+            with db.watch(key) as watch:
+                next(watch)
+            with db.cache(key) as cache:
+                pass
+            until(lambda: connections() == before)
+            assert next(watch, "end") == "end" """)
+
+    def test_exception_of_the_block_hides_a_lost_lock(self):
+        self.run_python("""
+            try:
+                with db.lock(key) as lock:
+                    db.request("DELETE", f"/leases/{lock.lease}")
+                    raise KeyError
+            except KeyError:
+                pass""")
+
+    def test_names_of_release_0_7(self):
+        urls = f"{self.node.url},{self.enterContext(Relay(self.node.url)).url}"
+        output = self.run_python("""
+            import requests, cached_config, cluster, compare_and_swap, lock
+            held = lock.acquire("/locks/" + key)
+            again = lock.Lock(held.fence, held.lease)
+            print(again.renew(), again.check(), again.valid_until > time.monotonic(), lock.TTL_S)
+            cluster.call("DELETE", "/locks/" + key, params={"lease": held.lease})
+            with lock.locked(key) as second:
+                print(second.renew(), held.renew())
+            cluster.call("PUT", "/kv/" + key, data="1")
+            response = cluster.call("GET", "/watch", params={"prefix": key, "initial": True}, stream=True)
+            print(next(cached_config.events(response))["event"], cached_config.load(key)[0] == {key: "1"})
+            for refused in (lambda: compare_and_swap.update("other", lambda _: b""), lambda: lock.acquire("/locks/a"),
+                            lambda: next(cached_config.follow("other")), lambda: lock.locked("other").__enter__()):
+                try:
+                    refused()
+                except requests.HTTPError as error:
+                    assert isinstance(error, conuredb.Error) and error.response.status_code == error.status == 403
+                else:
+                    sys.exit("no error")
+            cluster.use_next_server()
+            print(cluster.call("GET", "/kv/" + key).url.startswith(cluster.SERVERS[1]))
+            cluster.SERVERS, lock.TTL_S = cluster.SERVERS[:1], 77
+            with lock.locked(key):
+                response = cluster.call("GET", "/locks/" + key)
+            print(response.url.startswith(cluster.SERVERS[0]), response.json()["owner"]["ttl_s"])""",
+                                 CONURE_SERVERS=urls)
+        self.assertEqual(output, "True None True 30\nTrue False\nreset True\nTrue\nTrue 77\n")
+
+
+@only_in("typescript")
+class JavaScript(Secure):
+    def test_arguments_are_honoured_or_rejected(self):
+        self.program("""
+            const url = process.env.NAMED, {token} = process.env, work = async () => {};
+            for (const servers of [url, [url], new URL(url)]) await new conuredb.Client(servers, {token}).put(key, '1');
+            const named = new conuredb.Client({servers: url, token, port: 3000, apiKey: 'x', authUrl: 'y'});
+            for (const options of [{url}, {server: url, token}, {servers: url, timeout: 5}, 8081]) {
+              assert.throws(() => new conuredb.Client(options), TypeError);
+            }
+            for (const options of [{ttl: 60}, {tll: 60}, {ttl: 60, ifRevision: 0}, {ttlMs: 5000, if_revision: 0}, 60,
+                                   {ttl: 60, ttlMs: undefined}, {ifUnchanged: named.get(key)}, {ifUnchanged: 7}]) {
+              await assert.rejects(named.put(key, '2', options), TypeError);
+            }
+            for (const call of [() => named.delete(key, {revision: 1}), () => named.delete(key, 1),
+                                () => named.update(key, () => '2', {lease: 1}), () => named.lock(key, work, {wait: 0}),
+                                () => named.lock(key, {}, work), () => named.cache(key, {onError: work}),
+                                () => named.get(), () => named.put({}, '2'), () => named.deletePrefix(undefined)]) {
+              await assert.rejects(call(), TypeError);
+            }
+            const shared = {ttlMs: 5_000_000, waitMs: 0};
+            await named.lock(key, () => named.put(`${key}/shared`, '', shared), shared);
+            await named.put(`${key}/plain`, '', false);
+            await Promise.all([`${key}/plain`].map(named.delete, named));
+            const binary = (byte) => Buffer.concat([Buffer.from(key), Buffer.of(byte)]);
+            await named.put(binary(255), 'bytes');
+            const found = await Promise.all([key, binary(254), new Uint8Array(binary(255))].map(named.get, named));
+            assert.deepEqual(found.map((entry) => entry?.value), ['1', undefined, 'bytes']);
+            assert.deepEqual(await named.scan(key, {limit: 1}), found.slice(0, 1));""",
+                     CONURE_SERVERS=self.server(lambda _: (418, {})).url, NAMED=self.node.url, token=self.token)
+
+    def test_signal_ends_each_call(self):
+        silent = self.enterContext(Relay(self.node.url))
+        silent.stall()
+        self.assertEqual(self.program("""
+            const stop = new AbortController(), options = {signal: stop.signal}, reason = new Error('gone');
+            const calls = () => [
+              ...Array.from({length: 100}, () => db.get(key, options)), db.put(key, '', options),
+              db.delete(key, options), db.deletePrefix(key, options), db.scan(key, options),
+              db.txn([], [], [], options), db.update(key, (old) => old, options), db.cache(key, undefined, options),
+              db.watch(key, options).next(), db.lease(options), db.lock(key, async () => {}, options),
+              db.request('GET', '/status', options)];
+            setTimeout(() => stop.abort(reason), 50);
+            for (const when of ['later', 'before']) {
+              for (const result of await Promise.allSettled(calls())) assert.equal(result.reason, reason, when);
+            }
+            db.close();""", CONURE_SERVERS=silent.url), "")
+
+    def test_aborted_waiter_leaves_the_queue(self):
+        self.program("""
+            const until = async (condition) => { while (!await condition()); };
+            const waiters = async () => JSON.parse((await db.request('GET', `/locks/${key}`)).text).queue.length;
+            await db.lock(key, async () => {
+              const stop = new AbortController();
+              const waiter = db.lock(key, async () => {}, {signal: stop.signal, ttlMs: 5_000_000});
+              await until(waiters);
+              stop.abort();
+              await assert.rejects(waiter, {name: 'AbortError'});
+              await until(async () => !await waiters());
+            });""", CONURE_TOKEN=self.node.shell("token", "create", "all", "--all"))
+
+    def test_usual_ways_to_end_a_watch(self):
+        """A connection or timer that remains would keep the program running."""
+        self.assertEqual(self.program("""
+            for await (const changes of db.watch(key)) break;
+            for (const end of [(watch) => watch.return(), (watch) => watch[Symbol.dispose]()]) {
+              const watch = db.watch(key);
+              await watch.next();
+              const pending = watch.next();
+              await end(watch);
+              assert.equal((await pending).done, true);
+            }
+            const stop = new AbortController();
+            await db.cache(key, undefined, {signal: stop.signal});
+            stop.abort();
+            (await db.cache(key))[Symbol.dispose]();
+            await (await db.lease())[Symbol.asyncDispose]();"""), "")
+
+    def test_names_of_release_0_7(self):
+        self.program("""
+            import {call, failure, ignoreUnavailable, Unavailable, useNextServer} from './cluster.js';
+            import {Lock, locked} from './lock.js';
+            const held = new Lock(JSON.parse((await call('POST', `/locks/${key}`, {query: {ttl: '30s'}})).text));
+            assert(await held.renew());
+            held.check();
+            await call('DELETE', `/locks/${key}`, {query: {lease: String(held.lease)}});
+            assert(await locked(key, async (lock) => await lock.renew() && !await held.renew()));
+            assert.match(failure(await call('GET', '/kv/other')).message, /^403: /);
+            ignoreUnavailable(new Unavailable(''));
+            assert.throws(() => ignoreUnavailable(new Error()));
+            useNextServer();
+            const {response} = await call('GET', '/watch', {query: {prefix: key, initial: 'true'}, stream: true});
+            assert(response.ok && response.url.startsWith(process.env.CONURE_SERVERS.split(',')[1]));
+            assert.match(response.headers.get('Content-Type'), /event-stream/);
+            for await (const bytes of response.body) if (Buffer.from(bytes).includes('synced')) break;""",
+                     CONURE_SERVERS=f"{self.node.url},{self.enterContext(Relay(self.node.url)).url}")
+
+
+class Manual(Secure):
+    def test_excerpts(self):
+        """installed.py runs the first one, which connects."""
+        fence, start, end, expected = {
+            "python": ("python", UNTIL + "import asyncio, contextlib\n", """
+threading.excepthook = lambda failure: print(failure.exc_value)
+threading.Thread(target=register).start()
+until(lambda: db.get("shop/servers/web1"))
+first = db.get("shop/servers/web1")
+db.request("DELETE", "/leases/" + db.request("GET", "/leases").text.split('"id":')[1].split(",")[0])
+until(lambda: db.get("shop/servers/web1") not in (None, first))
+print(asyncio.run(discount()))
+db.close()""", r"True\n\[Entry\(key='shop/stock', value='9'.*\]\nNone\nthe client is closed\n"),
+            "typescript": ("ts", "", "", "true\n")}[LANGUAGE]
+        excerpts = "".join(re.findall(rf"```{fence}\n(.*?)```", MANUAL, re.S)[1:])
+        token = self.node.shell("token", "create", "shop", "--all")
+        self.node.shell("put", "shop/open", "yes")
+        self.assertRegex(self.program(start + excerpts + end, CONURE_TOKEN=token), f"^{expected}$")
+
+
+if __name__ == "__main__":
+    main()
