@@ -86,7 +86,7 @@ const HEARTBEAT_MS = 2000; // of an idle watch; after two missed ones, the node 
 const LOCK_POLL_MS = 6000; // a waiter then checks its node; longer than a node takes to reject a write
 const LOCK_WAITS_MAX = 1024; // a node accepts no more from one client
 const PROBE_MS = 200; // between the attempts of a lane in which all nodes have failed
-const RAMP_BEGIN = 16, RAMP_PER_MS = 0.016; // attempts in flight after an outage; each may need a TLS handshake
+const WIDTH_MIN = 16, WIDTH_STEP = 4; // attempts in flight after failures, and how many more after a round of successes
 const BURST_MS = 60_000, STALL_MS = 3000; // how long a queue may exceed its limit, and how long without any success
 const IDLE_MS = 5000; // until an unused connection is closed
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -499,7 +499,8 @@ type Patience = {lastStart: number; retryUntil: number};
 type Waiter = Patience & {admit(): void; dismiss(error: unknown): void};
 
 /** Limits the attempts of one kind of request, and queues the others in order. Once every node has failed, it only
- * lets probes pass, and after the first success it widens slowly. So an outage causes few new connections. */
+ * lets probes pass. Failures narrow it, and successes widen it again: if all connections were replaced at once, their
+ * TLS handshakes could take longer than the timeout, again and again. */
 class Lane {
   readonly #servers: string[];
   readonly #maxWaiting: number;
@@ -508,7 +509,7 @@ class Lane {
   readonly #failed = new Set<string>(); // since the last success
   readonly #size: number;
   #running = 0;
-  #recovered = -Infinity;
+  #width: number;
   #fullSince: number | undefined;
   #lastSuccess = 0;
   #nextProbe = 0;
@@ -517,7 +518,7 @@ class Lane {
 
   constructor(servers: string[], size: number, maxWaiting: number) {
     this.#servers = servers;
-    this.#size = size;
+    this.#size = this.#width = size;
     this.#maxWaiting = maxWaiting;
   }
 
@@ -532,7 +533,7 @@ class Lane {
   }
 
   succeed(): void {
-    if (this.#isDown) this.#recovered = performance.now();
+    this.#width = Math.min(this.#width + WIDTH_STEP / this.#width, this.#size);
     this.#failed.clear();
     this.reason = '';
     this.#lastSuccess = performance.now();
@@ -540,12 +541,12 @@ class Lane {
 
   fail(server: string, reason: string): void {
     this.#failed.add(server);
+    this.#width = Math.max((this.#isDown ? Math.min(this.#width, this.#running) : this.#width) - 1, WIDTH_MIN);
     this.reason = reason;
   }
 
   close(): void {
     this.#failed.clear();
-    this.#recovered = -Infinity;
     this.reason = CLOSED;
     this.#dismiss(Infinity);
   }
@@ -579,7 +580,7 @@ class Lane {
   }
 
   #admit(): void {
-    const now = performance.now(), width = this.#isDown ? 0 : RAMP_BEGIN + RAMP_PER_MS * (now - this.#recovered);
+    const now = performance.now(), width = this.#isDown ? 0 : this.#width;
     while (this.#waiting.size && this.#running < this.#size && (this.#running < width || now >= this.#nextProbe)) {
       const waiter: Waiter = this.#queue.next().value!;
       this.#waiting.delete(waiter);
@@ -587,7 +588,10 @@ class Lane {
         waiter.dismiss(new Unavailable(this.reason || 'timed out while waiting for a free connection'));
         continue;
       }
-      if (this.#running++ >= width) this.#nextProbe = now + PROBE_MS;
+      if (this.#running++ >= width) {
+        this.#nextProbe = now + PROBE_MS;
+        if (width) this.#width++; // so it also widens while its attempts wait for locks
+      }
       waiter.admit();
     }
     if (this.#waiting.size && width < this.#size) this.#timer ??= setTimeout(() => this.#onTimer(), PROBE_MS + 1);

@@ -38,7 +38,7 @@ _HEARTBEAT_S = 2  # of an idle watch; after two missed ones, the node has failed
 _LOCK_POLL_S = 6  # a waiter then checks its node; longer than a node takes to reject a write
 _LOCK_WAITS_MAX = 1024  # a node accepts no more from one client
 _PROBE_S = 0.2  # between the attempts of a lane in which all nodes have failed
-_RAMP_BEGIN, _RAMP_PER_S = 16, 16  # attempts in flight after an outage; each may need a TLS handshake
+_WIDTH_MIN, _WIDTH_STEP = 16, 4  # attempts in flight after failures, and how many more after each round of successes
 _BURST_S, _STALL_S = 60, 3  # how long a queue may exceed its limit, and how long without any success
 _DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honour an idempotency key
 _RETRIED = 307, 408, 502, 503, 504
@@ -204,7 +204,8 @@ class _Rotation:
 
 class _Lane:
     """Limits the attempts of one kind of request, and queues the others in order. Once every node has failed, it
-    only lets probes pass, and after the first success it widens slowly. So an outage causes few new connections."""
+    only lets probes pass. Failures narrow it, and successes widen it again: if all connections were replaced at
+    once, their TLS handshakes could take longer than the timeout, again and again."""
 
     def __init__(self, servers: list[str], size: int, max_waiting: int) -> None:
         self._servers, self._size, self._max_waiting = set(servers), size, max_waiting
@@ -214,7 +215,7 @@ class _Lane:
         self._failed: set[str] = set()  # since the last success
         self._reason = ""  # of the last failure
         self._full_since = self._last_success = self._next_probe = 0.0
-        self._recovered = -math.inf
+        self._width: float = size
         self._has_timer = False
 
     @contextlib.contextmanager
@@ -234,21 +235,25 @@ class _Lane:
 
     def succeed(self) -> None:
         with self._mutex:
-            if self._failed >= self._servers:
-                self._recovered = time.monotonic()
+            self._width = min(self._width + _WIDTH_STEP / self._width, self._size)
             self._failed.clear()
             self._reason, self._last_success = "", time.monotonic()
 
     def fail(self, server: str, reason: str) -> None:
         with self._mutex:
             self._failed.add(server)
+            width = min(self._width, len(self._running)) if self._is_down() else self._width
+            self._width = max(width - 1, _WIDTH_MIN)
             self._reason = reason
 
     def close(self) -> None:
         with self._mutex:
             self._failed.clear()
-            self._reason, self._recovered = _CLOSED, -math.inf
+            self._reason = _CLOSED
             self._dismiss(math.inf)
+
+    def _is_down(self) -> bool:
+        return self._failed >= self._servers
 
     def _enqueue(self, waiter: threading.Event, retry_until: float) -> None:
         with self._mutex:
@@ -261,13 +266,13 @@ class _Lane:
             self._admit()
 
     def _admit(self) -> None:
-        now = time.monotonic()
-        width = 0 if self._failed >= self._servers else _RAMP_BEGIN + _RAMP_PER_S * (now - self._recovered)
+        now, width = time.monotonic(), 0 if self._is_down() else self._width
         while self._waiting and len(self._running) < self._size:
             if len(self._running) >= width:
                 if now < self._next_probe:
                     break
                 self._next_probe = now + _PROBE_S
+                self._width += width > 0  # so it also widens while its attempts wait for locks
             waiter, _ = self._waiting.popitem(last=False)
             self._running.add(waiter)
             waiter.set()
@@ -280,7 +285,7 @@ class _Lane:
         with self._mutex:
             self._has_timer = False
             self._admit()
-            if self._failed >= self._servers:
+            if self._is_down():
                 self._dismiss(time.monotonic())
 
     def _dismiss(self, now: float) -> None:

@@ -135,6 +135,30 @@ class Bounds(Case):
         self.has_recovered.set()
         self.assertEqual(outcomes(db, 100), {"ok": 100})
 
+    def test_few_connections_open_after_an_outage(self):
+        """The first request after the outage succeeds, and the others hang."""
+        statuses = [503]
+
+        def respond(_):
+            if statuses == [503]:
+                return 503, {}
+            if statuses and statuses.pop():
+                return EMPTY
+            hanging.append(time.monotonic())
+            self.has_recovered.wait()
+            return EMPTY
+
+        hanging = []
+        db = self.driver(self.server(respond), timeout=PATIENCE_S)
+        with self.raises("Unavailable"):
+            db.get("key", deadline=1)
+        db.many(100, "get", "key")
+        statuses[:] = [200]
+        wait_for("the lane widens", lambda: len(hanging) > 22)
+        self.assertGreater(hanging[22] - hanging[0], 0.5)
+        self.has_recovered.set()
+        self.assertEqual(outcomes(db, 100), {"ok": 100})
+
     def test_retry_for_limits_the_wait_only_in_an_outage(self):
         server = self.server(lambda _: EMPTY if self.has_recovered.is_set() else (503, {}))
         db = self.driver(server, max_connections=1, retry_for=0.001, timeout=PATIENCE_S)
