@@ -5,15 +5,12 @@ if lmdb.found()
     dependencies: [storaged_dep, lmdb], implicit_include_directories: false)
   benchmark('storage', bench_storage, timeout: 3600)
 endif
-bench_versions = executable('bench_versions', 'bench_versions.c', dependencies: [storaged_dep], implicit_include_directories: false)
-executable('measure_store', 'measure_store.c', dependencies: [storaged_dep, threads],
-  implicit_include_directories: false, build_by_default: false)
 
 # compare.py starts the servers, and bench_load sends the requests.
 bench_load = executable('bench_load', 'bench_load.c', 'dialect.c', dependencies: [common_dep, tests_dep],
   implicit_include_directories: false)
 bench_responder = executable('bench_responder', 'bench_responder.c', implicit_include_directories: false)
-alias_target('benchmarks', bench_versions, bench_load, bench_responder) # CI compiles them
+alias_target('benchmarks', bench_load, bench_responder) # CI compiles them
 
 test('bench_kubernetes', find_program('kubernetes/test.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
