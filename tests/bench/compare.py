@@ -16,7 +16,6 @@ import tempfile
 import time
 
 import servers
-from cores import limited
 
 KEYS = 10000
 
@@ -189,13 +188,12 @@ def run(arguments, folder):
             for server in made:
                 if not server.is_ceiling:
                     load(server, arguments.build, "--fill")
-            with limited(made, arguments.cores):
-                for number in range(arguments.rounds):
-                    syncs_us.append(fdatasync_p50_us(folder))
-                    for case in (case for case in cases if case.nodes == nodes):
-                        step += 1
-                        print(f"{step}/{steps} round {number + 1}: {case.name}", file=sys.stderr)
-                        measure_in_turn(made, number, case, arguments, results[case.name])
+            for number in range(arguments.rounds):
+                syncs_us.append(fdatasync_p50_us(folder))
+                for case in (case for case in cases if case.nodes == nodes):
+                    step += 1
+                    print(f"{step}/{steps} round {number + 1}: {case.name}", file=sys.stderr)
+                    measure_in_turn(made, number, case, arguments, results[case.name])
         finally:
             for server in made:
                 server.close()
@@ -211,13 +209,10 @@ def main():
     parser.add_argument("--seconds", type=int, default=3, help="of each load in each round (3)")
     parser.add_argument("--cases", default="", help="only cases with this pattern in their names")
     parser.add_argument("--peers", default=".*", help="only servers whose name is this pattern")
-    parser.add_argument("--cores", type=int, help="of each server, each core a tenth of a real one (cores.py)")
     parser.add_argument("--folder", help="where the servers' data goes (a new folder on the disk of the build)")
     parser.add_argument("--previous", type=os.path.abspath, help="another build folder, as the server `previous`")
     arguments = parser.parse_args()
     arguments.build = os.path.abspath(arguments.build)
-    if arguments.cores:
-        servers.Conure.flags = ["--http-processes", str(arguments.cores)]
     into = os.path.abspath(arguments.into or os.path.join(arguments.build, "bench"))
     os.makedirs(into, exist_ok=True)
     folder = tempfile.mkdtemp(prefix="compare-", dir=arguments.folder or arguments.build)

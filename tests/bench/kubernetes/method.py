@@ -24,22 +24,23 @@ DATA_BYTES = 30_000_000  # limits the number of its larger objects
 SHORT_HISTORY = "64KiB"  # of its store "short", a second ConureDB
 LEAST = {"rounds": 5, "seconds": 2, "cold_rounds": 3, "cold_seconds": 15, "warm_seconds": 5, "quiet_seconds": 10,
          "large_rounds": 3, "large_seconds": 1}
-UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb")  # options that a published run does not have
+# The options that a published run does not have.
+UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb", "connections", "large_part", "cpus")
 
 
-class Machine(NamedTuple):
-    """The conditions of a turn in the setup large."""
-    cores: int  # imitated ones; 0 is the real machine
+class Link(NamedTuple):
+    """How the clients reach the node in the setup large."""
     connections: int
+    tls: bool
 
     def __str__(self) -> str:
-        cores = f"{self.cores} cores, " if self.cores else ""
-        return f"{cores}{self.connections} connection{'s' * (self.connections > 1)}"
+        return f"{self.connections} connection{'s' * (self.connections > 1)}{', TLS' * self.tls}"
 
 
-REAL = (Machine(0, 8), Machine(0, 1))
-IMITATED = (Machine(4, 8), Machine(8, 8), Machine(8, 1))
-SLOWDOWN = 16  # imitated cores in a real one; the client needs up to three times the CPU time of the store
+LINKS = (Link(8, False), Link(1, False), Link(8, True), Link(1, True))
+# The workloads of the estimate, and the requests in one of their bursts.
+READS = {"one namespace": 600, "get": 4000, "100 gets in a transaction": 200, "get 500 KB": 300}
+WRITES = {"compare-and-swap": 1500, "put with prev_kv": 2000, "100 puts in a transaction": 64, "put 500 KB": 48}
 ALONE = ", one client"  # ends the name of a workload that more cores or connections cannot help
 
 
@@ -64,16 +65,6 @@ def ratios(row: Row, peer: str = "etcd", figure: str = "per_second") -> list[flo
     return [a / b for a, b in zip(ours, theirs)]
 
 
-def catch_up(row: Row) -> list[float]:
-    """The cores with which a perfectly scaling etcd is as fast as ConureDB's busiest thread, in each round."""
-    return [a / b for a, b in zip(row["stores"]["etcd"]["cpu_us"], row["stores"]["conure"]["thread_us"])]
-
-
-def predicted(row: Row, cores: int) -> list[float]:
-    """The ratios of throughput on so many cores. Either that thread limits ConureDB, or all cores together do."""
-    return [min(even / cores, 1 / cost) for even, cost in zip(catch_up(row), ratios(row, figure="cpu_us"))]
-
-
 def errors(row: Row) -> Iterator[str]:
     for store, figures in row["stores"].items():
         if "error" in figures:
@@ -86,7 +77,7 @@ def departures(options: dict[str, Any], is_partial: bool = False) -> Iterator[st
         if options[name] < least:
             yield f"--{name.replace('_', '-')} is below {least}"
     for name in UNCHANGED:
-        if options[name]:
+        if options.get(name):
             yield f"--{name.replace('_', '-')} changes the setups"
     if {*options["setups"], *PUBLISHED * is_partial} != {*PUBLISHED}:
         yield f"--setups is not {' '.join(PUBLISHED)}"

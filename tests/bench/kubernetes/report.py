@@ -3,6 +3,7 @@ import math
 import statistics
 from typing import Iterator
 
+import estimate
 import method
 from method import Row, Run
 
@@ -12,8 +13,9 @@ COSTS = {"cpu_us": "CPU {} µs", "anonymous_mib": "anonymous {} MiB", "read_mb":
          "cpu_percent": "CPU {}%", "wakeups": "{} wake-ups/s", "pss_mib": "PSS {} MiB", "daily_gb": "writes {} GB/day",
          "flushes": "{} flushes/s", "data_mb": "data {} MB", "size_mb": "file {} MB",
          "file_mb": "with preallocation {} MB", "storaged_us": "storaged {} µs", "etcdd_us": "etcdd {} µs",
-         "used_cores": "{} cores used", "thread_us": "busiest thread {} µs"}
+         "samples": "{} samples", "thread_us": "busiest thread {} µs"}
 COMPARED = {"cpu_us": "CPU", "storaged_us": "storaged", "etcdd_us": "etcdd", "p99_ms": "p99", "anonymous_mib": "memory"}
+SHOWN_STAGES = 5
 
 
 def number(value: float) -> str:
@@ -32,9 +34,18 @@ def step_line(store: str, step: Row) -> str:
             f"{step.get('overload', 'carried' if step['carried'] else 'too slow')}")
 
 
+def stages_line(figures: Row) -> str:
+    busiest = ", ".join(f"{stage} {number(us)}" for stage, us in estimate.stages(figures)[:SHOWN_STAGES])
+    samples = f" ({sum(figures['samples']):.0f} samples)" if "samples" in figures else ""
+    return (f"bound {number(estimate.bound_us(figures))} µs; total {number(estimate.total_us(figures))}; "
+            f"{busiest}{samples}")
+
+
 def outcome(figures: Row) -> str:
     if "error" in figures:
         return f"FAILED: {figures['error']}"
+    if "stages" in figures:
+        return stages_line(figures)
     if "steps" in figures:
         share = figures["steps"][-1]["client_share"]
         return f"{figures['size']} nodes" + "; the client used more CPU time than the store" * (share > 0.5)
@@ -44,7 +55,8 @@ def outcome(figures: Row) -> str:
 
 
 def lines(row: Row) -> str:
-    return "\n".join([f"{row['setup']}, {row['workload']}",
+    kind = f": estimate for {estimate.CORES} cores" * ("estimate" in row)
+    return "\n".join([f"{row['setup']}, {row['workload']}{kind}",
                       *(f"    {store:9}{outcome(figures)}" for store, figures in row["stores"].items())])
 
 

@@ -3,7 +3,7 @@
 
 Each run replaces INTO/kubernetes.json, which has every round. With --publish, it also writes the performance page.
 The exit code is 1 if a round has failed.
-Needs golang-go and golang-etcd-server-dev, and root for the setups "cold" and "quiet", and for "large" with etcd.
+Needs golang-go and golang-etcd-server-dev, and root for the setups "cold" and "quiet".
 """
 import argparse
 import contextlib
@@ -17,16 +17,18 @@ import tempfile
 import time
 from typing import Any, Callable, Iterable, Iterator, Optional
 
+import bursts
 import cold
+import estimate
 import footprint
+import large_tables
 import method
 import page
 import processes
 import report
-from bench import cores
 from support.lib.cluster import Cluster
 from support.lib.node import output_of
-from method import Row, Run
+from method import Link, Row, Run
 from processes import Figures
 from etcd_compat.programs import debian_etcd
 
@@ -36,6 +38,9 @@ RESOLUTION = 1.15
 ETCD_FLAGS = [f"--quota-backend-bytes={16 << 30}", "--log-level=error"]  # or it would log each slow request
 # The objects arrive in transactions of 50. As with kubeadm, etcd then takes a snapshot after 10,000 of them.
 FILLING = {"etcd": ["--snapshot-count=200"]}
+# For the estimate, ConureDB runs as on a large machine. Older builds know only the flag, which is their default there.
+ESTIMATE_FLAGS = {"etcd": ["--enable-pprof"], "conure": ["--etcd-processes=4"], "previous": ["--etcd-processes=4"]}
+ESTIMATE_VARIABLES = {"CONURE_TEST_CORES": str(estimate.CORES)}
 START = time.monotonic()
 
 
@@ -60,8 +65,8 @@ class Rounds:
             say(f"{workload}: {store} has failed: {figures['error']}")
         for name in filter(figures.__contains__, report.COLUMNS | report.COSTS):
             columns.setdefault(name, []).append(float(f"{figures[name]:.4g}"))
-        if "busiest" in figures:
-            columns.setdefault("busiest", []).append(figures["busiest"])
+        for name in filter(figures.__contains__, ("busiest", "stages")):
+            columns.setdefault(name, []).append(figures[name])
 
     def take_turns(self, stores: list[Cluster], measure: Callable[[Cluster], dict[str, Figures]]) -> None:
         """`measure` returns the figures of one or more workloads. A store that has failed gets no further turn."""
@@ -77,7 +82,7 @@ class Benchmark:
     def __init__(self, options: argparse.Namespace, folder: pathlib.Path, throttled: list[str]) -> None:
         self.options, self.folder, self.throttled = options, folder, throttled
         self.databases = [name for name in options.stores if name != "ceiling"]
-        self.operations: dict[tuple[str, Optional[method.Machine]], int] = {}  # of the first turn in this round
+        self.operations: dict[tuple[str, Optional[Link]], int] = {}  # of the first turn in this round
         self.programs = {"etcd": options.etcd}
         if "ceiling" in options.stores:
             self.programs["ceiling"] = processes.build_go("ceiling", folder)
@@ -86,18 +91,21 @@ class Benchmark:
         self.client.send({"do": "workloads"})
         offer = self.client.receive()
         self.overwrites = (options.history_mb << 20) // offer["value_bytes"]
-        self.workloads = [each for each in offer["workloads"]
-                          if options.only in each["name"] and (self.overwrites or "history" not in each["tags"])]
+        self.workloads = [each for each in offer["workloads"] if re.search(options.only, each["name"])
+                          and (self.overwrites or "history" not in each["tags"])]
 
     @contextlib.contextmanager
     def running(self, name: str, setup: Figures, *more: str) -> Iterator[Cluster]:
-        """ConureDB's flags only let it hold the data, or are its defaults on a large machine."""
+        """Except for the estimate, ConureDB's flags only let it hold the data."""
         history = [f"--history={2 * self.options.history_mb + 2048}MiB"] if self.overwrites else []
-        front_ends = ["--etcd-processes=4"] if setup["setup"] == "large" else []
-        flags = {"etcd": ETCD_FLAGS, "ceiling": [str(setup["objects"])]}.get(name, history + front_ends)
+        flags = {"etcd": ETCD_FLAGS, "ceiling": [str(setup["objects"])]}.get(name, history)
+        variables = {}
+        if "estimate" in setup:
+            flags, variables = flags + ESTIMATE_FLAGS[name], ESTIMATE_VARIABLES
         build = self.options.previous if name == "previous" else self.options.build
         store = processes.make_store(name, setup["nodes"], self.programs.get(name), build, *flags, *more,
-                                     parent=self.folder, pki=self.pki if setup["tls"] else None)
+                                     parent=self.folder, pki=self.pki if setup["tls"] else None, environment=variables,
+                                     prefix=["taskset", "-c", self.options.cpus] if self.options.cpus else [])
         with contextlib.ExitStack() as stack:
             if setup["setup"] == "quiet":
                 for node in store.nodes:
@@ -107,26 +115,21 @@ class Benchmark:
             for node in store.nodes:
                 node.kill()  # after SIGTERM, etcd's leader would look for a successor
 
-    def measure(self, store: Cluster, contents: Figures, workload: str,
-                machine: Optional[method.Machine] = None) -> Figures:
+    def measure(self, store: Cluster, contents: Figures, workload: str, link: Optional[Link] = None) -> Figures:
         if "error" in contents:
             return {"error": f"filling: {contents['error']}"}
         processes.warm(store)
-        imitated, connections = machine or (0, 1)
-        duration = self.options.large_seconds if machine else self.options.seconds
-        warm_up = 0, 0, 0  # one request of each client
-        for seconds, quota, operations in warm_up, (duration, imitated, self.operations.get((workload, machine), 0)):
-            with cores.limited([store], quota, cores.CORE_US * method.SLOWDOWN):
-                figures = self.client.run(store, "measure", workload=workload, seconds=seconds, operations=operations,
-                                          connections=connections, patience=self.options.patience, **contents)
+        duration = self.options.large_seconds if link else self.options.seconds
+        warm_up = 0, 0  # one request of each client
+        for seconds, operations in warm_up, (duration, self.operations.get((workload, link), 0)):
+            figures = self.client.run(store, "measure", workload=workload, seconds=seconds, operations=operations,
+                                      connections=link.connections if link else 1, patience=self.options.patience,
+                                      **contents)
             if "error" in figures:
                 return figures
         if self.options.stores == ["conure"]:  # in equal time, the faster build would fill its store further
-            self.operations[workload, machine] = figures["operations"]
-        figures["cpu_us"] = figures["cpu_s"] * 1e6 / figures["operations"]
-        if imitated:
-            figures["used_cores"] = figures["cpu_us"] * figures["per_second"] * method.SLOWDOWN / 1e6
-        return figures
+            self.operations[workload, link] = figures["operations"]
+        return figures | {"cpu_us": figures["cpu_s"] * 1e6 / figures["operations"]}
 
     @contextlib.contextmanager
     def filled(self, names: list[str], setup: Figures, fill: str = "fill") -> Iterator[dict[Cluster, Figures]]:
@@ -158,26 +161,47 @@ class Benchmark:
         for *_, rounds in workloads:
             yield from rounds.rows()
 
-    def on_machines(self, store: Cluster, contents: Figures, workload: str) -> dict[str, Figures]:
-        machines = method.IMITATED * ("etcd" in self.databases and store.name != "previous") + method.REAL
+    def measured_turns(self, contents: dict[Cluster, Figures], workload: str, link: Link) -> dict[str, Figures]:
         found = {}
-        for machine in [method.Machine(0, 1)] if workload.endswith(method.ALONE) else machines:
-            found[f"{workload}; {machine}"] = figures = self.measure(store, contents, workload, machine)
-            if "error" in figures:
-                break
-            processes.wait_until_written(store)
+        for store in contents:
+            found[store.name] = figures = self.measure(store, contents[store], workload, link)
+            if "error" not in figures:
+                processes.wait_until_written(store)
         return found
 
-    def large(self, setup: Figures) -> Iterator[Row]:
+    def estimate_turns(self, contents: dict[Cluster, Figures], workload: str, link: Link) -> dict[str, Figures]:
+        unfilled = {store.name: {"error": f"filling: {each['error']}"} for store, each in contents.items()
+                    if "error" in each}
+        return unfilled or bursts.count(self.client, contents, workload, link.connections,
+                                        math.ceil(bursts.PER_SECOND * self.options.large_seconds),
+                                        self.options.patience)
+
+    def large_part(self, setup: Figures, links: list[Link], turns: Callable[..., dict[str, Figures]]) -> Iterator[Row]:
+        """The links all have TLS, or none has. A store that has failed gets no further turn in that case."""
         names = self.databases + ["previous"] * bool(self.options.previous)
-        workloads = {each["name"]: Rounds() for each in self.workloads if "large" in each["tags"]}
-        for number in range(self.options.large_rounds):
+        cases = {(each["name"], link): Rounds() for each in self.workloads if "large" in each["tags"] for link in links
+                 if not each["name"].endswith(method.ALONE) or (link.connections == 1 and "estimate" not in setup)}
+        for number in range(self.options.large_rounds if cases else 0):
             with self.filled(method.order(names, number), setup, "fill large") as contents:
-                say(f"round {number + 1}")
-                for name, rounds in workloads.items():
-                    rounds.take_turns([*contents], lambda store: self.on_machines(store, contents[store], name))
-        for rounds in workloads.values():
-            yield from rounds.rows()
+                say(f"{'estimate' if 'estimate' in setup else 'measured'}{', TLS' * setup['tls']}: round {number + 1}")
+                for (workload, link), rounds in cases.items():
+                    if working := {store: each for store, each in contents.items() if store.name not in rounds.failed}:
+                        for name, figures in turns(working, workload, link).items():
+                            rounds.add(f"{workload}; {link}", name, figures)
+        for rounds in cases.values():
+            yield from (setup | row for row in rounds.rows())
+
+    def large(self, setup: Figures) -> Iterator[Row]:
+        """A machine that is too small to check the estimate measures with TLS only on request, which saves time."""
+        options = self.options
+        can_check = len(os.sched_getaffinity(0)) >= estimate.CORES
+        for tls in [setup["tls"]] if options.tls else [False, True]:
+            links = [link for link in method.LINKS
+                     if link.tls == tls and options.connections in (None, link.connections)]
+            if options.large_part != "measured":
+                yield from self.large_part(setup | {"tls": tls, "estimate": True}, links, self.estimate_turns)
+            if options.large_part != "estimate" and (not tls or options.tls or can_check):
+                yield from self.large_part(setup | {"tls": tls}, links, self.measured_turns)
 
     def after_reboot(self, store: Cluster, objects: int) -> dict[str, Figures]:
         """One cold start, and then the same load with a warm page cache."""
@@ -304,11 +328,15 @@ def parse() -> argparse.Namespace:
     add("--tls", choices=("off", "on"), help="mTLS for clients, instead of the setup's")
     add("--objects", type=int, help="instead of the setup's")
     add("--history-mb", type=int, default=0, help="MiB of overwrites between the first revision and the old one")
-    add("--only", default="", help="the workloads whose names contain this text")
+    add("--only", default="", metavar="REGEX", help="the workloads whose names contain a match")
+    add("--cpus", metavar="LIST", help="the cores of the stores, such as 0-7 (all); the client may use all")
+    add("--large-part", choices=("estimate", "measured"), help="only this part of the setup large")
+    add("--connections", type=int, choices=(1, 8), help="in the setup large, instead of both")
     add("--rounds", type=int, help="(%(default)s)")
     add("--seconds", type=float, help="for each workload, store and round (%(default)s)")
     add("--large-rounds", type=int, help="instead of --rounds in the setup large (%(default)s)")
-    add("--large-seconds", type=float, help="instead of --seconds there (%(default)s)")
+    add("--large-seconds", type=float, help=f"instead of --seconds there; the estimate has {bursts.PER_SECOND} bursts "
+        "for each (%(default)s)")
     add("--cold-rounds", type=int, help="instead of --rounds in the setup cold (%(default)s)")
     add("--cold-seconds", type=float, help="the least time under load after a cold start (%(default)s)")
     add("--warm-seconds", type=float, help="for the same load with a warm page cache (%(default)s)")
@@ -320,8 +348,12 @@ def parse() -> argparse.Namespace:
     parser.set_defaults(**method.LEAST)
     options = parser.parse_args()
     if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, options.quiet_seconds,
-           options.cold_rounds, options.large_rounds, *options.cluster) <= 0:
+           options.cold_rounds, options.large_rounds, options.large_seconds, *options.cluster) <= 0:
         parser.error("rounds, durations and --cluster must be positive")
+    try:
+        re.compile(options.only)
+    except re.error as error:
+        parser.error(f"--only needs a regular expression: {error}")
     if options.objects is not None and options.objects < 10:
         parser.error("--objects must be at least 10")
     if {"cold", "files", "large"} & set(options.setups) and options.nodes == 3:
@@ -376,8 +408,9 @@ def main() -> int:
             print(f"\nThroughput, CPU time per request, p99 and peak anonymous memory, divided by those of {peer} "
                   + run["about"].get(peer, ""), *lines, sep="\n")
     problems = [error for row in run["rows"] for error in method.errors(row)]
-    if page.rows_of(run, "large") and not problems and {*page.STORES} <= {*run["about"]["options"]["stores"]}:
-        print("", *(text.replace("<br>", " ") for text in page.large_tables(run).values()), sep="\n\n")
+    if not problems:
+        for text in large_tables.for_terminal(run):
+            print("", text.replace("<br>", " "), sep="\n")
     if options.publish:
         if options.partial:
             run = method.merge(json.loads((ROOT / page.DATA).read_text()), run)

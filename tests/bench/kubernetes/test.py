@@ -35,10 +35,19 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     rows = run("--setups cluster --tls off --history-mb 3")
     assert len(rows) == 16 and all(row["stores"]["conure"]["cpu_us"][0] > 0 for row in rows), rows
     rows = run("--setups large --large-rounds 1 --large-seconds 0.05")
-    assert len(rows) == 19, rows
+    estimated, rows = ([row for row in rows if ("estimate" in row) == wanted] for wanted in (True, False))
+    assert len(rows) == 19 * (2 if len(os.sched_getaffinity(0)) >= 8 else 1), rows
+    assert len(estimated) == 32 and sum(row["tls"] for row in estimated) == 16, estimated
+    for each in (row["stores"]["conure"] for row in estimated):
+        (stages,), (total,) = each["stages"], each["cpu_us"]
+        assert min(stages["storaged"], stages["etcdd"]) > 0 and 0.85 < sum(stages.values()) / total < 1.01, each
     for each in (row["stores"]["conure"] for row in rows):
         assert min(each["storaged_us"] + each["etcdd_us"]) > 0 and each["p50_ms"] <= each["p99_ms"], each
         assert each["thread_us"] < each["cpu_us"] and len(each["busiest"]) == 1, each
+    row, = run("--setups large --large-part estimate --large-rounds 2 --only ^get$ --connections 8 --tls on "
+               f"--previous {build} --cpus {min(os.sched_getaffinity(0))}")
+    assert row["workload"] == "get; 8 connections, TLS", row
+    assert ["etcdd #2" in stages for each in row["stores"].values() for stages in each["stages"]] == [True] * 4, row
     mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")
     assert all(step["events"] == 3 * step["writes"] > 0 for step in mixed["stores"]["conure"]["steps"]
                if "overload" not in step), mixed

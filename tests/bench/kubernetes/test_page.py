@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Checks the statistics and the writer of the performance page with made-up figures. It starts no server."""
 import argparse
+import collections
 import contextlib
 import json
 import pathlib
@@ -9,10 +10,13 @@ import tempfile
 import unittest
 import xml.etree.ElementTree
 
+import estimate
+import large_tables
 import method
 import page
 import processes
 import report
+import stages
 from run import ROOT, Benchmark
 
 
@@ -28,13 +32,19 @@ def file_row(workload, **sizes):
     return {"setup": "files", **method.SETUPS["files"], "workload": workload, "stores": stores}
 
 
+def estimated(workload, ours, theirs, **others):
+    """Each store has a total and stages, for each round."""
+    stores = {store: {"cpu_us": [total for total, _ in rounds], "stages": [each for _, each in rounds]}
+              for store, rounds in {"conure": ours, "etcd": theirs, **others}.items()}
+    return {"setup": "large", "estimate": True, "workload": workload, "stores": stores}
+
+
 def large_rows():
-    for workload, machine in [("put, one client", method.REAL[1]),
-                              *(("get", each) for each in method.REAL + method.IMITATED)]:
-        each = row("large", f"{workload}; {machine}", [50 * machine.connections] * 5, [100] * 5)
-        each["stores"]["conure"] |= {"cpu_us": [10] * 5, "thread_us": [2 if machine.connections > 1 else 5] * 5,
-                                     "busiest": ["raftd", *["etcdd"] * 4]}
-        yield each
+    for workload, link in [("put, one client", method.LINKS[1]), *(("get", each) for each in method.LINKS[:2])]:
+        yield row("large", f"{workload}; {link}", [50 * link.connections] * 5, [100] * 5)
+    for link in method.LINKS:
+        yield estimated(f"get; {link}", [(20, {"etcdd": 10 * (1 + link.tls), "storaged": 4})], [(80, {"writer": 15})])
+        yield estimated(f"put 500 KB; {link}", [(160, {"raftd": 10})], [(240, {"apply": 60})])
 
 
 def made_up():
@@ -91,13 +101,52 @@ class Statistics(unittest.TestCase):
         self.assertEqual(processes.stages(before, after, 100_000),
                          {"etcdd_us": 40, "storaged_us": 35, "thread_us": 30, "busiest": "storaged"})
 
-    def test_large_machines(self):
-        """All cores limit the first prediction, and one thread limits the others."""
-        tables = page.large_tables({"rows": [*large_rows()]})
-        self.assertIn("| get | 2.00 etcdd | 30.0 | 15.0<br>(15.0–15.0) | 5.00 etcdd | 30.0 | 6.00<", tables["threads"])
-        self.assertIn("| get | **4.00**<br>(4.00–4.00) | 3.00 | **4.00**<br>(4.00–4.00) | 1.88 "
-                      "| **0.50**<br>(0.50–0.50) | 0.75 |", tables["imitated"])
-        self.assertIn("| put | 2.00<br>(2.00–2.00) | 30.0<br>", tables["alone"])
+
+class Estimate(unittest.TestCase):
+    def test_each_thread_is_a_stage(self):
+        """Two processes of one program have two workers; a third has ended."""
+        before = {("conure-etcdd", ""): 10, ("conure-etcdd", "1"): 9, ("conure-etcdd", "5"): 1}
+        after = {("conure-etcdd", ""): 27, ("conure-etcdd", "1"): 11, ("conure-etcdd", "2"): 3,
+                 ("conure-etcdd", "3"): 5, ("conure-etcdd", "4"): 6}
+        self.assertEqual(stages.of_threads(before, after, {1: "conure-etcdd", 2: "conure-etcdd"}), (17, {
+            "etcdd": 3, "etcdd #2": 2, "etcdd worker": 6, "etcdd worker #2": 5, "etcdd ended threads": 1}))
+
+    def test_goroutines(self):
+        stacks = [(8, "syscall.write", "transport.(*loopyWriter).run"), (2, "runtime/pprof.profileWriter"),
+                  (3, "runtime.gcAssistAlloc", "schedule.(*fifo).run"), (4, "schedule.(*fifo).run"),
+                  (1, "backend.(*backend).run"), (2, "transport.(*http2Server).HandleStreams.func1")]
+        line = "-----------+-------------------\n"
+        samples = stages.count_samples("Type: samples\n" + line + "".join(
+            f"{count:10}   " + "\n             ".join(frames) + "\n" + line for count, *frames in stacks))
+        self.assertEqual(samples, collections.Counter(writer=8, profiler=2, parallel=5, apply=5))
+        self.assertEqual(stages.of_goroutines(40, samples, 8), (36, {"writer": 2, "apply": 10}))
+
+    def test_every_round_counts(self):
+        """The costly round raises the mean, and a stage that a round lacks took no time in it."""
+        found = estimated("get", [(20, {"etcdd": 10})] * 2 + [(80, {"etcdd": 40, "raftd": 30})],
+                          [(80, {"writer": 30})] * 3)
+        self.assertEqual(estimate.stages(found["stores"]["conure"]), [("etcdd", 20), ("raftd", 10)])
+        self.assertEqual((estimate.ratio(found), estimate.ratio_to_perfect(found)), (1.5, 0.5))
+        self.assertEqual(estimate.ratios_of_rounds(found), [3, 3, 0.75])
+        self.assertEqual(report.outcome(found["stores"]["conure"]), "bound 20.0 µs; total 40.0; etcdd 20.0, raftd 10.0")
+
+    def test_tables(self):
+        """One thread limits ConureDB's gets, and all cores together limit its puts."""
+        run = {"rows": [*large_rows()]}
+        self.assertEqual(large_tables.ratios(run).splitlines()[-2:], [
+            "| get | **1.50** | 1.00 | **1.50** | 1.00 | **0.75** | 0.50 | **0.75** | 0.50 |",
+            "| put 500 KB" + " | **3.00** | 1.50" * 4 + " |"])
+        self.assertIn("| get; 1 connection, TLS | 20.0 | 20.0 etcdd | 80.0 | 15.0 writer | **0.75** | 0.75–0.75 |",
+                      large_tables.stages(run))
+        self.assertIn("| put | 2.00<br>(2.00–2.00) | 30.0<br>", large_tables.single_client(run))
+
+    def test_previous_build(self):
+        found = estimated("get; 1 connection", [(20, {"etcdd": 10})], [(80, {"writer": 15})],
+                          previous=[(30, {"etcdd": 20})])
+        self.assertEqual([text.splitlines()[-1] for text in large_tables.for_terminal({"rows": [found]})], [
+            "| get | **1.50** | 1.00 |", "| get | 0.75 → 1.50 | 0.50 → 1.00 |", "| get | 20.0 → 10.0 | 2.00 |"])
+        del found["stores"]["etcd"]
+        self.assertEqual(len([*large_tables.for_terminal({"rows": [found]})]), 1)
 
 
 class Writer(unittest.TestCase):
@@ -141,14 +190,12 @@ class Writer(unittest.TestCase):
             self.assertIn(line, lines)
 
     def test_summary_names_the_losses_on_large_machines(self):
-        self.made_up["rows"].append(row("large", "list; 8 cores, 8 connections", [70] * 5))
         self.assertEqual(page.summary(self.made_up).splitlines()[-2:], [
-            "- 4 cores, imitated with CPU quotas: 4.00 to 4.00.",
-            '- 8 cores, imitated with CPU quotas: 0.50 to 4.00. **etcd is faster in 2 of 3 cases,** most at "get".'])
-        self.assertEqual(page.parts(self.made_up)[page.PAGE]["verdicts"].splitlines(), [
-            "- Imitated 4 cores, 8 connections: 4.00 to 4.00 times. ConureDB is faster at every workload.",
-            "- Imitated 8 cores, 8 connections: 0.70 to 4.00 times. etcd is faster at list; ConureDB at the other 1.",
-            "- Imitated 8 cores, 1 connection: 0.50 to 0.50 times. etcd is faster at every workload."])
+            "- 2 cores, measured, also with large requests and a single client: 0.50 to 4.00.",
+            "- 8 cores, estimated from CPU time: reads 0.75 to 1.50, writes 3.00 to 3.00; if etcd scaled perfectly, "
+            '0.50 to 1.50. **etcd is ahead in 2 of 8 cases,** most at "get; 8 connections, TLS".'])
+        self.made_up["about"]["later"] = {"large": self.made_up["about"] | {"etcd": "3.6", "machine": "4 cores"}}
+        self.assertRegex(page.summary(self.made_up), "4 cores, measured, against etcd 3.6.*\n.*time, against etcd 3.6")
 
     def test_chart_shows_a_loss(self):
         *_, panel = xml.etree.ElementTree.fromstring(page.render(self.made_up, self.root)[page.CHART])
@@ -159,7 +206,8 @@ class Writer(unittest.TestCase):
         before = self.files()
         options = [{"rounds": 4}, {"seconds": 1.9}, {"cold_seconds": 14}, {"objects": 100}, {"only": "get"},
                    {"tls": "off"}, {"setups": ["small"]}, {"stores": ["conure"]}, {"cold_rounds": 2},
-                   {"quiet_seconds": 9}, {"large_rounds": 2}]
+                   {"quiet_seconds": 9}, {"large_rounds": 2}, {"connections": 1}, {"large_part": "estimate"},
+                   {"cpus": "0"}]
         changes = [*(lambda run, each=each: run["about"]["options"].update(each) for each in options),
                    lambda run: run["about"].pop("minutes"),
                    lambda run: run["rows"][1]["stores"]["etcd"].update(error="timed out")]
