@@ -7,8 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Enough for a transaction of Kubernetes. It is kept for the next request. */
-#define BLOCK_BYTES 4096u
+/* Enough for a transaction of Kubernetes, and so small that malloc has a fast path for it. It is kept for
+ * the next request. */
+#define BLOCK_BYTES 976u
 #define ALIGNMENT 16u
 
 struct arena_block {

@@ -3,16 +3,11 @@
 #include "httpd/etcd/kv/check.h"
 #include "httpd/etcd/rpc/splice.h"
 #include "httpd/etcd/txn/evaluation.h"
+#include "httpd/etcd/txn/response.h"
 
-#include <stdlib.h>
-
-void txn_free(struct call *base)
+void txn_free(struct call *call)
 {
-    struct txn_call *call = (struct txn_call *)base;
-    free(call->steps);
-    call->steps = NULL;
-    call->steps_count = 0;
-    arena_free(&call->answer_arena);
+    response_free((struct txn_call *)call);
 }
 
 void txn_run(struct txn_call *call, const struct etcd_txn_request *txn)

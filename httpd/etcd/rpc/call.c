@@ -346,9 +346,13 @@ void call_answer(struct call *call, const struct schema *schema, const void *ans
         return;
     }
     struct buffer body = {0};
-    (void)buffer_reserve(&body, FRAME_GRPC_HEAD_BYTES + schema->protobuf_bytes(answer));
+    size_t bytes = schema->protobuf_bytes(answer);
+    (void)buffer_reserve(&body, FRAME_GRPC_HEAD_BYTES + bytes);
     size_t begin = frame_begin(call->encoding, false, &body);
-    message_encode(schema, call->encoding, answer, &body);
+    if (call->encoding == ENCODING_PROTOBUF) /* message_encode would calculate the size again */
+        (void)schema->protobuf_put(buffer_extend(&body, bytes), answer);
+    else
+        message_encode(schema, call->encoding, answer, &body);
     frame_end(call->encoding, false, &body, begin);
     call_answer_encoded(call, &body);
 }

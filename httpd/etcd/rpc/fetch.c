@@ -5,7 +5,6 @@
 #include "httpd/backend/reads/views.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/keys.h"
-#include "proto/commands/eval.h"
 #include "proto/commands/token.h"
 #include "proto/message.h"
 
@@ -23,7 +22,6 @@ struct fetch_range {
     struct rpc *probe;
     size_t held;     /* in the budget */
     uint64_t passed; /* keys, in this pass */
-    bool is_given;
 };
 
 struct fetch {
@@ -180,7 +178,7 @@ static unsigned take(struct fetch_range *range, struct chunk *chunk)
     busy_request_pass(&range->fetch->request->busy, chunk->head.keys, &range->passed);
     if (range->selection.lease && !may_read(range->fetch->request, chunk->records))
         return PROTO_STATUS_FORBIDDEN;
-    if (!selection_take(&range->selection, &scan_chunk_format, &chunk->head, &chunk->records))
+    if (!selection_take(&range->selection, &chunk->head, &chunk->records))
         return PROTO_STATUS_UNKNOWN;
     if (was_keeping)
         keep_or_measure(range);
@@ -308,7 +306,7 @@ static void reserve_and_ask(struct fetch *fetch)
 
 /* ---- until the sizes are known ---- */
 
-/* Begins the next pass. While the fetch waits for a view, it holds only what was given. */
+/* Begins the next pass. While the fetch waits for a view, it holds nothing. */
 static void go_on(void *context)
 {
     struct fetch *fetch = context;
@@ -320,8 +318,7 @@ static void go_on(void *context)
         report(fetch, PROTO_STATUS_OK);
     } else if (!views_take(&fetch->view, fetch->request)) {
         for (range = fetch->ranges; range < end; range++)
-            if (!range->is_given)
-                forget(range);
+            forget(range);
         views_wait(&fetch->view, fetch->request, go_on, fetch);
     } else if (range->selection.state == SELECTION_MEASURING &&
                selection_is_sorted(&range->selection)) {
@@ -406,29 +403,6 @@ struct selection *fetch_add(struct fetch *fetch, const struct selection *selecti
     range->selection = *selection;
     range->selection.encoding = call_encoding(fetch->request);
     return &range->selection;
-}
-
-void fetch_give(struct fetch *fetch, struct bytes bytes)
-{
-    struct fetch_range *range = &fetch->ranges[fetch->count - 1];
-    struct wire_reader body = wire_reader_of(bytes.bytes, bytes.length);
-    uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
-    struct chunk chunk;
-    (void)selection_begin_pass(&range->selection, end);
-    range->is_given =
-        !eval_chunk_decode(&body, &chunk.head, &chunk.records) && !chunk.head.status &&
-        selection_take(&range->selection, &eval_chunk_format, &chunk.head, &chunk.records) &&
-        range->selection.state == SELECTION_DONE;
-    if (range->is_given)
-        busy_request_pass(&fetch->request->busy, chunk.head.keys, &range->passed);
-    else
-        selection_reset(&range->selection);
-    count_memory(range);
-}
-
-bool fetch_is_complete(const struct fetch *fetch)
-{
-    return !needs_view(fetch);
 }
 
 size_t fetch_count(const struct fetch *fetch)

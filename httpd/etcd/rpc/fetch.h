@@ -24,10 +24,6 @@ struct fetch_options {
 struct fetch *fetch_new(struct request *request, size_t ranges_max);
 /* Copies what the owner of a selection sets. Its keys must remain valid. */
 struct selection *fetch_add(struct fetch *fetch, const struct selection *selection);
-/* The range that was added last needs no read, because this eval_chunk has all its records. */
-void fetch_give(struct fetch *fetch, struct bytes bytes);
-/* Whether all ranges were given, so that fetch_read follows without fetch_begin. */
-bool fetch_is_complete(const struct fetch *fetch);
 void fetch_begin(struct fetch *fetch, const struct fetch_options *options);
 /* Also while it is running, but before its request ends. `fetch` may be NULL. */
 void fetch_free(struct fetch *fetch);

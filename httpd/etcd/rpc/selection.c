@@ -1,6 +1,7 @@
 #include "httpd/etcd/rpc/selection.h"
 
 #include "httpd/etcd/rpc/keys.h"
+#include "proto/commands/eval.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -145,6 +146,16 @@ void selection_give_text(struct selection *selection, struct buffer *into)
 
 /* ---- records ---- */
 
+static struct etcd_key_value record_of(const struct scan_record *found)
+{
+    return (struct etcd_key_value){.key = {found->key, found->key_bytes},
+                                   .value = {found->value, found->value_bytes},
+                                   .create_revision = (int64_t)found->lineage.created,
+                                   .mod_revision = (int64_t)found->revision,
+                                   .version = (int64_t)found->lineage.version,
+                                   .lease = (int64_t)found->lineage.lease};
+}
+
 static struct etcd_lease lease_of(struct bytes key)
 {
     uint64_t id = 0;
@@ -241,19 +252,14 @@ static void end_pass(struct selection *selection, const struct scan_chunk_head *
     }
 }
 
-bool selection_take(struct selection *selection, const struct format *format,
-                    const struct scan_chunk_head *head, struct message_list *records)
+bool selection_take(struct selection *selection, const struct scan_chunk_head *head,
+                    struct message_list *records)
 {
     struct etcd_key_value record = {0};
     struct scan_record found;
     begin_piece(selection, records->left ? records->reader.left : 0);
-    while (format_next(records, format->record, &found)) {
-        record = (struct etcd_key_value){.key = {found.key, found.key_bytes},
-                                         .value = {found.value, found.value_bytes},
-                                         .create_revision = (int64_t)found.lineage.created,
-                                         .mod_revision = (int64_t)found.revision,
-                                         .version = (int64_t)found.lineage.version,
-                                         .lease = (int64_t)found.lineage.lease};
+    while (scan_chunk_next(records, &found)) {
+        record = record_of(&found);
         if (needs_only_sizes(selection) && found.value_bytes != sizeof(uint32_t))
             return false;
         if (needs_only_sizes(selection))
@@ -302,6 +308,28 @@ void selection_set_response(struct selection *selection, struct etcd_range_respo
     selection->member = &response->kvs;
     response->more = selection->more;
     response->count = (int64_t)selection->all_count;
+}
+
+struct etcd_range_response selection_of_chunk(const struct etcd_range_request *range,
+                                              const struct scan_chunk_head *head,
+                                              struct message_list records,
+                                              struct etcd_key_value *space)
+{
+    struct scan_record found;
+    size_t count = 0;
+    while (eval_chunk_next(&records, &found)) {
+        space[count] = record_of(&found);
+        count += selection_accepts(range, &space[count]);
+    }
+    if (range->sort_target != ETCD_SORT_KEY)
+        records_sort(range, space, count);
+    for (size_t i = 0; range->keys_only && i < count; i++)
+        space[i].value.length = 0;
+    bool is_cut = range->limit > 0 && count > (uint64_t)range->limit;
+    return (struct etcd_range_response){.kvs = space,
+                                        .kvs_count = is_cut ? (size_t)range->limit : count,
+                                        .more = is_cut || head->more,
+                                        .count = (int64_t)head->keys};
 }
 
 struct etcd_key_value selection_record(struct bytes key, const struct read_record *record)

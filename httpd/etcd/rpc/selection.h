@@ -61,8 +61,8 @@ bool selection_accepts(const struct etcd_range_request *range, const struct etcd
 /* Begins a pass. The result may point to `space`, which holds a key and one more byte. */
 struct scan_open selection_begin_pass(struct selection *selection, uint8_t *space);
 /* Takes the next chunk of the pass. false: the records are not those that were measured. */
-bool selection_take(struct selection *selection, const struct format *format,
-                    const struct scan_chunk_head *head, struct message_list *records);
+bool selection_take(struct selection *selection, const struct scan_chunk_head *head,
+                    struct message_list *records);
 /* Whether further chunks of the pass can only count keys. */
 bool selection_is_full(const struct selection *selection);
 bool selection_has_text(const struct selection *selection);
@@ -75,6 +75,12 @@ void selection_reset(struct selection *selection);
 
 /* Sets everything except the header, and makes `kvs` the gap for the records. */
 void selection_set_response(struct selection *selection, struct etcd_range_response *response);
+/* The same without a gap, for an eval_chunk that has the whole range. The response points into the
+ * chunk and into `space`, which has an element for each record. */
+struct etcd_range_response selection_of_chunk(const struct etcd_range_request *range,
+                                              const struct scan_chunk_head *head,
+                                              struct message_list records,
+                                              struct etcd_key_value *space);
 /* The record of a key that READ has returned. */
 struct etcd_key_value selection_record(struct bytes key, const struct read_record *record);
 

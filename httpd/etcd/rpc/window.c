@@ -53,6 +53,13 @@ static int compare(const void *a, const void *b, void *window)
     return window_compare(window, a, b);
 }
 
+void records_sort(const struct etcd_range_request *range, struct etcd_key_value *records,
+                  size_t count)
+{
+    if (count > 1)
+        qsort_r(records, count, sizeof(*records), compare, &(struct window){.range = range});
+}
+
 static void drop_last(struct window *window)
 {
     struct etcd_key_value *last = &window->records[--window->count];
@@ -63,8 +70,7 @@ static void drop_last(struct window *window)
 
 void window_sort(struct window *window, uint64_t wanted)
 {
-    if (window->count > 1)
-        qsort_r(window->records, window->count, sizeof(*window->records), compare, window);
+    records_sort(window->range, window->records, window->count);
     while (window->count > wanted)
         drop_last(window);
 }

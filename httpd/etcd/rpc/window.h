@@ -14,6 +14,9 @@ struct window {
 /* Records that are equal in this order follow that of their keys, as with etcd. */
 int window_compare(const struct window *window, const struct etcd_key_value *a,
                    const struct etcd_key_value *b);
+/* Sorts records that are in no window. */
+void records_sort(const struct etcd_range_request *range, struct etcd_key_value *records,
+                  size_t count);
 /* Copies the record. Its value may have only a length. */
 void window_add(struct window *window, const struct etcd_key_value *record, uint64_t wanted);
 /* After the last record. */

@@ -2,16 +2,36 @@
 
 #include "proto/message.h"
 
-#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The arena needs no limit, because the operations and the result of a transaction have one. */
+static void *new_for_answer(struct txn_call *call, size_t bytes)
+{
+    call->answer_arena.is_unlimited = true;
+    return arena_new(&call->answer_arena, bytes);
+}
+
+void response_free(struct txn_call *call)
+{
+    budget_hold(&call->call.request->claim, &call->held, 0);
+    arena_free(&call->answer_arena);
+    free(call->steps);
+    call->steps = NULL;
+    call->steps_count = 0;
+}
 
 /* ---- reading ---- */
 
-void response_select(struct txn_call *call, struct txn_step *step,
-                     const struct selection *selection)
+static void copy_chunks(struct txn_call *call)
 {
-    if (!call->call.fetch)
-        call->call.fetch = fetch_new(call->call.request, call->size.reads);
-    step->selection = fetch_add(call->call.fetch, selection);
+    for (struct txn_step *step = call->steps; step < call->steps + call->steps_count; step++) {
+        struct wire_reader *reader = &step->records.reader;
+        if (!step->has_chunk)
+            continue;
+        reader->at = memcpy(new_for_answer(call, reader->left), reader->at, reader->left);
+        budget_hold(&call->call.request->claim, &call->held, call->held + reader->left);
+    }
 }
 
 static void on_timeout(struct request *request)
@@ -24,10 +44,11 @@ void response_read(struct txn_call *call, void (*on_read)(void *context, unsigne
 {
     struct request *request = call->call.request;
     request_stop_waiting(request);
-    if (!call->call.fetch || fetch_is_complete(call->call.fetch)) {
+    if (!call->call.fetch) {
         on_read(call, PROTO_STATUS_OK);
         return;
     }
+    copy_chunks(call);
     request_set_timeout(request, HTTPD_SCAN_MS_MAX, on_timeout);
     fetch_begin(
         call->call.fetch,
@@ -37,33 +58,41 @@ void response_read(struct txn_call *call, void (*on_read)(void *context, unsigne
 /* ---- the message ---- */
 
 struct making {
-    struct arena *arena;
+    struct txn_call *call;
     struct txn_step *next;
     /* As in etcd, operations before the first change have the revision before the transaction. */
     struct etcd_response_header before, after;
     const struct etcd_response_header *header; /* one of them */
 };
 
-/* Every operation needs one response of this size at most, so the arena has space for all. */
-static void *new_for_answer(struct making *making, size_t bytes)
+/* Empty unless the step has a chunk. */
+static struct etcd_range_response select_records(struct making *making, const struct txn_step *step)
 {
-    void *memory = arena_new(making->arena, bytes);
-    assert(memory);
-    return memory;
+    static const struct etcd_range_request all;
+    const struct etcd_range_request *range = step->op->request_range;
+    if (!step->has_chunk)
+        return (struct etcd_range_response){0};
+    return selection_of_chunk(
+        range ? range : &all, &step->head, step->records,
+        new_for_answer(making->call, step->records.left * sizeof(struct etcd_key_value)));
 }
 
 static struct etcd_response_op respond_to_range(struct making *making, struct txn_step *step)
 {
-    struct etcd_range_response *range = new_for_answer(making, sizeof(*range));
-    selection_set_response(step->selection, range);
+    struct etcd_range_response *range = new_for_answer(making->call, sizeof(*range));
+    *range = select_records(making, step);
+    if (step->selection)
+        selection_set_response(step->selection, range);
     range->header = making->header;
     return (struct etcd_response_op){.response_range = range};
 }
 
 static struct etcd_response_op respond_to_put(struct making *making, struct txn_step *step)
 {
-    struct etcd_put_response *put = new_for_answer(making, sizeof(*put));
+    struct etcd_put_response *put = new_for_answer(making->call, sizeof(*put));
+    struct etcd_range_response previous = select_records(making, step);
     put->header = making->header;
+    put->prev_kv = previous.kvs_count ? previous.kvs : NULL;
     if (step->selection)
         step->selection->member = &put->prev_kv;
     return (struct etcd_response_op){.response_put = put};
@@ -71,9 +100,12 @@ static struct etcd_response_op respond_to_put(struct making *making, struct txn_
 
 static struct etcd_response_op respond_to_delete(struct making *making, struct txn_step *step)
 {
-    struct etcd_delete_range_response *answer = new_for_answer(making, sizeof(*answer));
-    answer->header = making->header;
-    answer->deleted = (int64_t)step->deleted;
+    struct etcd_delete_range_response *answer = new_for_answer(making->call, sizeof(*answer));
+    struct etcd_range_response previous = select_records(making, step);
+    *answer = (struct etcd_delete_range_response){.header = making->header,
+                                                  .deleted = (int64_t)step->deleted,
+                                                  .prev_kvs = previous.kvs,
+                                                  .prev_kvs_count = previous.kvs_count};
     if (step->selection)
         step->selection->member = &answer->prev_kvs;
     return (struct etcd_response_op){.response_delete_range = answer};
@@ -86,8 +118,8 @@ static struct etcd_response_op respond_to_txn(struct making *making, struct txn_
     static const struct etcd_response_header empty;
     const struct etcd_txn_request *txn = step->op->request_txn;
     size_t count = step->succeeded ? txn->success_count : txn->failure_count;
-    struct etcd_txn_response *answer = new_for_answer(making, sizeof(*answer));
-    struct etcd_response_op *ops = new_for_answer(making, (count + 1) * sizeof(*ops));
+    struct etcd_txn_response *answer = new_for_answer(making->call, sizeof(*answer));
+    struct etcd_response_op *ops = new_for_answer(making->call, (count + 1) * sizeof(*ops));
     for (size_t i = 0; i < count; i++)
         ops[i] = respond_to_next(making);
     *answer = (struct etcd_txn_response){
@@ -118,7 +150,7 @@ void response_send(void *context, unsigned status)
         call_fail_status(&call->call, call->has_written ? PROTO_STATUS_UNKNOWN : status);
         return;
     }
-    struct making making = {.arena = &call->answer_arena,
+    struct making making = {.call = call,
                             .next = call->steps,
                             .before.revision = (int64_t)call->revision - 1,
                             .after.revision = (int64_t)call->revision,
@@ -131,4 +163,5 @@ void response_send(void *context, unsigned status)
     if (call->is_one_operation)
         making.after = *response.header;
     call->answer(call, &response);
+    response_free(call);
 }

@@ -6,9 +6,13 @@
 /* A transaction is a step, too, and its operations follow it. */
 struct txn_step {
     const struct etcd_request_op *op;
-    bool succeeded;              /* of a transaction: its compares hold */
-    uint64_t deleted;            /* how many keys */
-    struct selection *selection; /* what it returns, in call.fetch; NULL: nothing */
+    bool succeeded;   /* of a transaction: its compares hold */
+    uint64_t deleted; /* how many keys */
+    /* The records that it returns are in the result of the transaction, or call.fetch reads them. */
+    bool has_chunk;
+    struct scan_chunk_head head;
+    struct message_list records;
+    struct selection *selection;
 };
 
 /* Of the transaction and those in its lists. */
@@ -40,6 +44,7 @@ struct txn_call {
     bool has_written;
     uint64_t revision; /* of the transaction, or of what it has read */
     struct arena answer_arena;
+    size_t held; /* in the budget: chunks that were copied into the arena */
 };
 
 struct txn_size steps_size(const struct etcd_txn_request *txn);

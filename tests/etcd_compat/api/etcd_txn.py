@@ -11,7 +11,7 @@ import unittest
 import grpc
 
 from support.lib.cluster import Cluster, EtcdCluster
-from support.lib.etcd_clients import Grpc, prefix
+from support.lib.etcd_clients import Grpc, Json, prefix
 from support.lib.http_client import fetch
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
@@ -84,6 +84,22 @@ class AtLeader(unittest.TestCase):
             self.assertTrue(values_of(responses[4].response_delete_range.prev_kvs) == dict(list(old.items())[2:]))
             self.assertEqual(values_of(responses[5].response_range.kvs), {b"a/000": b"new"})
             self.assertLess(responses[0].response_range.header.revision, responses[2].response_range.header.revision)
+
+    def test_small_ranges_are_those_of_the_method_range(self):
+        """The result of the transaction has their records. Those at a named revision are read afterwards."""
+        self.fill(8, 3)
+        middle = self.client.call("Put", key=b"a/002", value=b"z").header.revision - 4
+        revision = self.client.call("Put", key=b"large", value=b"v" * 100_000).header.revision
+        orders = [{"sort_target": target, "sort_order": order} for target in (0, 3, 4) for order in (1, 2)]
+        options = {}, {"keys_only": True}, {"count_only": True}, {"min_mod_revision": middle}
+        ranges = [prefix(b"a/", limit=limit, **order, **option)
+                  for limit in (0, 3, 8) for order in orders for option in options]
+        expected = [self.client.call("Range", **each) for each in ranges]
+        for client in self.client, Json(CLUSTER.addresses[self.node]):
+            for more in [], [get(key=b"large", revision=revision)]:
+                found = client.call("Txn", success=more + [get(**each) for each in ranges] + more).responses
+                for request, one, other in zip(ranges, expected, (each.response_range for each in found[len(more):])):
+                    self.assertEqual((other.kvs, other.more, other.count), (one.kvs, one.more, one.count), request)
 
     def test_concurrent_large_previous_values(self):
         self.fill(1, 100_000)
