@@ -285,8 +285,10 @@
 #define HTTPD_OPTIONAL_QUORUM_MS_MAX 3000u
 /* A part: 256 KiB, unless a single value is larger. */
 #define HTTPD_BACKUP_PART_MS_MAX 10000u
-/* While writes wait for their results, one part is requested in this time, as for scans. */
+/* While writes wait for their results, one part is requested in FACTOR times the duration of the last one,
+ * but at least one in this time, as for scans. */
 #define HTTPD_BACKUP_PACE_MS 10u
+#define HTTPD_BACKUP_PACE_FACTOR 4u
 
 /* ---- watches ---- */
 

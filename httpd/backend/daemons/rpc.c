@@ -1,6 +1,7 @@
 #include "httpd/backend/daemons/rpc.h"
 
 #include "common/bus/bus.h"
+#include "common/clock.h"
 #include "common/logger.h"
 #include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/pulse.h"
@@ -14,6 +15,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* ---- the table ---- */
 
@@ -66,9 +68,9 @@ static const struct rpc_row rows[] = {
     {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS, .class = RPC_FOLLOW, .is_poll = true},
     {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
     {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true},
-    {DATA(BACKUP, BACKUP_PART),                         1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
+    {DATA(BACKUP, BACKUP_PART),                         1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS, .pace_factor = HTTPD_BACKUP_PACE_FACTOR},
     {STORAGED(BACKUP_CLOSE, BACKUP_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
-    {DATA(EXPORT, EXPORT_PART),                         1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
+    {DATA(EXPORT, EXPORT_PART),                         1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS, .pace_factor = HTTPD_BACKUP_PACE_FACTOR},
     {STORAGED(EXPORT_CLOSE, EXPORT_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
 };
 /* clang-format on */
@@ -80,7 +82,8 @@ struct queue {
     TAILQ_HEAD(rpc_list, rpc) waiting; /* by rank */
     uint64_t rank;                     /* of the last one that was sent after it had waited */
     unsigned in_flight;
-    uint64_t sent_ms;      /* when the last one was sent */
+    uint64_t sent_us; /* with pace_factor: when the last one was sent */
+    uint64_t pace_end_ms;
     uint64_t pause_end_ms; /* the other process was busy */
 };
 
@@ -279,6 +282,13 @@ static void on_returned(struct rpc *rpc, struct wire_reader *body)
     wait(rpc);
 }
 
+/* The duration includes the wait for storaged, so the pace also follows its load. */
+static void shorten_pace(struct queue *queue, const struct rpc_row *row)
+{
+    uint64_t end_us = queue->sent_us + row->pace_factor * (clock_monotonic_us() - queue->sent_us);
+    queue->pace_end_ms = MIN(queue->pace_end_ms, howmany(end_us, 1000));
+}
+
 static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct wire_reader *body)
 {
     struct rpc *rpc = context;
@@ -289,6 +299,8 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     if (converter && bus_end == BUS_REPLIED)
         type = converter->received(type, body, &space);
     queue_of(front, row)->in_flight--;
+    if (row->pace_factor)
+        shorten_pace(queue_of(front, row), row);
     if (needs_pulse(row))
         front->pulse.calls_in_flight--;
     if (bus_end == BUS_REPLIED && type != row->reply && row->is_poll)
@@ -325,8 +337,7 @@ static uint64_t pause_end_ms(const struct front *front, const struct rpc_row *ro
 {
     const struct queue *queue = queue_of(front, row);
     bool is_paced = row->pace_ms && queue_of(front, row_of(PROTO_PROPOSE, RPC_PLAIN))->in_flight;
-    uint64_t pace_end_ms = is_paced ? queue->sent_ms + row->pace_ms : 0;
-    return pace_end_ms > queue->pause_end_ms ? pace_end_ms : queue->pause_end_ms;
+    return MAX(is_paced ? queue->pace_end_ms : 0, queue->pause_end_ms);
 }
 
 static bool is_possible(const struct front *front, const struct rpc_row *row)
@@ -355,7 +366,9 @@ static bool send_now(struct rpc *rpc, struct buffer *body)
     while (plain->class != RPC_PLAIN)
         plain--;
     share_own()->figures.backend_calls[plain - rows]++;
-    queue->sent_ms = loop_now_ms(front->loop);
+    queue->pace_end_ms = loop_now_ms(front->loop) + row->pace_ms;
+    if (row->pace_factor)
+        queue->sent_us = clock_monotonic_us();
     if (needs_pulse(row))
         pulse_on_call(front);
     return true;

@@ -20,6 +20,7 @@ static struct {
     bool is_late; /* nor the first one, whose route is kept */
     struct bus_route route;
     unsigned parts, closes;
+    uint64_t part_us;     /* how long a part takes */
     uint64_t applied;     /* the highest index for which a READ has waited */
     uint64_t opened_at;   /* `applied` when the view was opened */
     uint16_t read_status; /* OK: the key is missing */
@@ -63,6 +64,7 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
                                              .part = (const uint8_t *)texts[wanted.part],
                                              .part_bytes = strlen(texts[wanted.part])});
     store.route = request->route;
+    clock_advance_us(store.part_us);
     if (!store.is_late && (!wanted.part || !store.hangs))
         bus_reply(&request->route, PROTO_BACKUP_PART, &fixture.reply);
 }
@@ -188,8 +190,42 @@ START_TEST(test_backups_close_a_view_that_was_opened_too_late)
 }
 END_TEST
 
-UNIT_MAIN("backups", test_backups_close_a_view_that_was_opened_too_late,
-          test_backups_consist_of_all_parts, test_backups_catch_up_or_say_that_they_are_stale,
-          test_backups_wait_while_raftd_is_silent,
+/* While a write is pending, the next part is due so long after the one before was requested. */
+static void check_pace(uint64_t part_us, uint64_t due_us)
+{
+    open_fixture(false);
+    fixture.silent = true;
+    int writer =
+        fixture_send(&fixture, "PUT /kv?key=k&value=v HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    fixture.silent = false;
+    clock_stop_after_ms(0);
+    clock_advance_us(1000 - clock_monotonic_us() % 1000);
+    store.part_us = part_us;
+    int reader = fixture_begin(&fixture, "GET /backup HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    WAIT_UNTIL(recv(reader, &(char){0}, 1, MSG_DONTWAIT) > 0, loop_turn(fixture.front.loop, 1));
+    clock_advance_us(due_us - part_us - 1);
+    for (unsigned i = 0; i < 20; i++)
+        loop_turn(fixture.front.loop, 0);
+    ck_assert_uint_eq(store.parts, 1);
+    clock_advance_us(1);
+    WAIT_UNTIL(store.parts == 2, loop_turn(fixture.front.loop, 1));
+    clock_resume();
+    fixture_end_raftd(&fixture); /* the write is answered: unknown */
+    (void)close(reader);
+    (void)close(writer);
+    fixture_close(&fixture);
+}
+
+START_TEST(test_backups_yield_to_writes_by_the_duration_of_a_part)
+{
+    check_pace(500, 500ULL * HTTPD_BACKUP_PACE_FACTOR);
+    check_pace(2000, 2000ULL * HTTPD_BACKUP_PACE_FACTOR);
+    check_pace(7000, 1000ULL * HTTPD_BACKUP_PACE_MS);
+}
+END_TEST
+
+UNIT_MAIN("backups", test_backups_yield_to_writes_by_the_duration_of_a_part,
+          test_backups_close_a_view_that_was_opened_too_late, test_backups_consist_of_all_parts,
+          test_backups_catch_up_or_say_that_they_are_stale, test_backups_wait_while_raftd_is_silent,
           test_backups_close_the_view_when_the_client_has_its_answer,
           test_backups_end_when_the_client_may_not_read_any_more)
