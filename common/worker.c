@@ -36,8 +36,10 @@ static void *worker_thread(void *context)
         (void)pthread_mutex_lock(&worker->mutex);
         STAILQ_REMOVE_HEAD(&worker->waiting, link);
         STAILQ_INSERT_TAIL(&worker->finished, job, link);
-        loop_wakeup_send(&worker->wakeup);
         (void)pthread_cond_broadcast(&worker->changed);
+        (void)pthread_mutex_unlock(&worker->mutex); /* the woken loop needs it first */
+        loop_wakeup_send(&worker->wakeup);
+        (void)pthread_mutex_lock(&worker->mutex);
     }
     (void)pthread_mutex_unlock(&worker->mutex);
     return NULL;
@@ -51,8 +53,8 @@ void worker_submit(struct worker *worker, struct worker_job *job)
     job->is_submitted = true;
     (void)pthread_mutex_lock(&worker->mutex);
     STAILQ_INSERT_TAIL(&worker->waiting, job, link);
-    (void)pthread_cond_broadcast(&worker->changed);
     (void)pthread_mutex_unlock(&worker->mutex);
+    (void)pthread_cond_broadcast(&worker->changed);
 }
 
 static void worker_finish_jobs(void *context)

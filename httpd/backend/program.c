@@ -1,5 +1,6 @@
 #include "httpd/backend/program.h"
 
+#include "common/cores.h"
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/memory_limit.h"
@@ -118,7 +119,8 @@ int program_run(const struct program *which, struct front *front, int argc, char
     share_open(program->kind);
     load(&config, argc, argv);
     daemon_begin(program->name);
-    (void)memory_limit_bytes(); /* the sandbox will hide it */
+    (void)memory_limit_bytes(); /* the sandbox will hide both */
+    (void)cores_count();
     int listen_fd = inherit_listen_fd(), admin_fd = -1;
     int code =
         daemon_open(program->name, config.data_dir, on_stop_signal, front, &front->loop, &error);

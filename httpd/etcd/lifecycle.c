@@ -1,6 +1,8 @@
 #include "httpd/etcd/lifecycle.h"
 
+#include "common/cores.h"
 #include "common/entropy.h"
+#include "common/worker.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/status/availability_watch.h"
@@ -21,6 +23,8 @@
 #include "httpd/http/http2.h"
 #include "proto/message.h"
 #include "proto/reads/read.h"
+
+#include <stdlib.h>
 
 /* Asks for the ids in the header of each answer early, so that the first one has them. */
 static void check_streams(struct front *front)
@@ -65,6 +69,15 @@ static void set_time_limits(struct front *front)
         front->read_ms_max = front->write_ms_max;
 }
 
+/* If the thread cannot start, the event loop does its work. */
+static void start_sender(struct server *server, struct loop *loop)
+{
+    server->sender_takes_all = getenv("CONURE_TEST_SENDER") != NULL;
+    if (server->sender_takes_all ||
+        (server_uses_tls(server) && cores_count() >= HTTPD_SENDER_CORES_MIN))
+        (void)worker_new(&server->sender, loop);
+}
+
 int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
     struct etcd *etcd = etcd_of(front);
@@ -88,12 +101,14 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     TAILQ_INIT(&etcd->streams);
     TAILQ_INIT(&etcd->without_leader);
     grpc_series_end_lost_calls(&share_own()->figures.metrics);
+    start_sender(&front->server, front->loop);
     return front_open(front, listen_fd, admin_fd, error);
 }
 
 void etcd_end(struct front *front)
 {
     front_close(front);
+    worker_free(front->server.sender);
     withdrawals_free(front);
     bcrypt_free(etcd_of(front)->bcrypt);
     etcd_writes_free(etcd_of(front)->writes);

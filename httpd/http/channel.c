@@ -33,8 +33,12 @@ struct channel_tls {
     gnutls_session_t session;
     struct certificate *certificate; /* the session may use it until its end */
     int fd;
-    bool has_more;   /* another record follows at once, so both can share a segment */
-    bool has_unsent; /* GnuTLS keeps a record because the socket was full */
+    bool has_more; /* another record follows at once, so both can share a segment */
+    /* GnuTLS forgets a record that waits for the socket if the client then requests a key update. So
+     * while `is_sending`, the socket seems to take everything, and the rest waits here. */
+    bool is_sending;
+    struct buffer unsent;
+    ssize_t taken; /* of the caller's bytes; channel_send reports them once `unsent` is empty */
     /* GnuTLS reads the length of a record before its content. Both are received together, and these
      * are the bytes that it has not read yet. */
     size_t received_begin, received_end;
@@ -45,8 +49,14 @@ struct channel_tls {
 
 static ssize_t on_push(gnutls_transport_ptr_t context, const void *bytes, size_t length)
 {
-    const struct channel_tls *tls = context;
-    return send(tls->fd, bytes, length, MSG_NOSIGNAL | (tls->has_more ? MSG_MORE : 0));
+    struct channel_tls *tls = context;
+    int flags = MSG_NOSIGNAL | (tls->has_more ? MSG_MORE : 0);
+    ssize_t sent = tls->unsent.length ? 0 : send(tls->fd, bytes, length, flags);
+    if (!tls->is_sending)
+        return sent;
+    sent = MAX(sent, 0); /* send_unsent gets an error again */
+    buffer_append(&tls->unsent, (const uint8_t *)bytes + sent, length - (size_t)sent);
+    return (ssize_t)length;
 }
 
 static ssize_t on_pull(gnutls_transport_ptr_t context, void *into, size_t length)
@@ -140,6 +150,7 @@ static void drop_tls(struct channel *channel)
         return;
     gnutls_deinit(channel->tls->session);
     certificate_release(channel->tls->certificate);
+    buffer_free(&channel->tls->unsent);
     free(channel->tls);
     channel->tls = NULL;
 }
@@ -326,28 +337,47 @@ static size_t fill_record(uint8_t *record, size_t bytes_max, const struct iovec 
     return length;
 }
 
-static ssize_t tls_send(struct channel_tls *tls, const struct iovec *parts, unsigned count)
+/* Returns how many bytes it has taken. */
+static ssize_t seal(struct channel_tls *tls, const struct iovec *parts, unsigned count)
 {
-    static uint8_t record[RECORD_BYTES_MAX];
-    size_t bytes_max = MIN(gnutls_record_get_max_size(tls->session), sizeof(record)), length = 0;
-    const void *bytes = NULL;
+    static _Thread_local uint8_t record[RECORD_BYTES_MAX];
+    size_t bytes_max = MIN(gnutls_record_get_max_size(tls->session), sizeof(record)), total = 0;
     for (; count > 1 && !parts->iov_len; count--)
         parts++;
-    size_t total = 0;
     for (unsigned i = 0; i < count && total <= bytes_max; i++)
         total += parts[i].iov_len;
-    tls->has_more = !tls->has_unsent && total > bytes_max;
-    if (!tls->has_unsent && parts->iov_len >= bytes_max) {
-        bytes = parts->iov_base;
-        length = bytes_max;
-    } else if (!tls->has_unsent) {
-        bytes = record;
-        length = fill_record(record, bytes_max, parts, count);
-    }
-    ssize_t sent = gnutls_record_send(tls->session, bytes, length);
-    tls->has_more = false;
-    tls->has_unsent = must_wait(sent);
-    return sent >= 0 ? sent : must_wait(sent) ? -EAGAIN : -EPROTO;
+    tls->has_more = total > bytes_max;
+    tls->is_sending = true;
+    ssize_t taken = parts->iov_len >= MIN(total, bytes_max)
+                        ? gnutls_record_send(tls->session, parts->iov_base, MIN(total, bytes_max))
+                        : gnutls_record_send(tls->session, record,
+                                             fill_record(record, bytes_max, parts, count));
+    tls->has_more = tls->is_sending = false;
+    return taken;
+}
+
+static int send_unsent(struct channel_tls *tls)
+{
+    struct buffer *unsent = &tls->unsent;
+    ssize_t sent = send(tls->fd, unsent->bytes, unsent->length, MSG_NOSIGNAL);
+    if (sent < 0)
+        return errno == EAGAIN || errno == EINTR ? -EAGAIN : -EPROTO;
+    unsent->length -= (size_t)sent;
+    memmove(unsent->bytes, unsent->bytes + sent, unsent->length);
+    if (unsent->length)
+        return -EAGAIN;
+    buffer_free(unsent);
+    return 0;
+}
+
+static ssize_t tls_send(struct channel_tls *tls, const struct iovec *parts, unsigned count)
+{
+    if (!tls->unsent.length)
+        tls->taken = seal(tls, parts, count);
+    if (tls->taken < 0)
+        return -EPROTO;
+    int code = tls->unsent.length ? send_unsent(tls) : 0;
+    return code ? code : tls->taken;
 }
 
 ssize_t channel_send(struct channel *channel, const struct iovec *parts, unsigned count)

@@ -8,7 +8,7 @@
  * turn. So no function of libnghttp2 that sends is called while it calls us. */
 #pragma once
 
-#include "httpd/http/connection.h"
+#include "httpd/http/outbox.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -43,15 +43,15 @@ struct http2 {
     struct exchange *heading; /* its header fields are arriving, or NULL */
     uint64_t heading_ms;
 
-    struct buffer unsent; /* frames for which the socket had no space */
-    size_t copied_bytes;  /* of long bodies, in this turn */
-    bool must_send;       /* something was received in this turn */
-    bool has_greeted;     /* its SETTINGS are no longer held back (server_set_shy) */
+    struct outbox outbox;
+    size_t copied_bytes; /* of long bodies, in this turn */
+    bool must_send;      /* something was received in this turn */
+    bool has_greeted;    /* its SETTINGS are no longer held back (server_set_shy) */
 
     uint64_t left_ms;       /* when the client was told to leave */
     bool has_left;          /* a GOAWAY that names the last request is queued or sent */
     int32_t last_failed_id; /* of the requests that have ended without gRPC's status OK; or 0 */
-    uint64_t received_ms, sent_ms;
+    uint64_t received_ms;
     uint64_t second_ms; /* when counting `empty_frames` began */
     unsigned empty_frames;
     uint64_t resets;

@@ -290,43 +290,38 @@ static bool fill_output(struct http2 *http2)
     return length >= 0;
 }
 
-/* Shortens the parts by what the socket takes. Returns false if the connection is broken. */
-static bool transmit(struct http2 *http2, struct iovec *parts, unsigned count)
+/* The frames that wait for a client which does not read must not fill the memory. */
+static bool may_receive(const struct http2 *http2)
 {
-    struct connection *connection = http2->connection;
-    for (unsigned done = 0; done < count;) {
-        ssize_t sent = channel_send(&connection->channel, parts + done, count - done);
-        connection->is_blocked = sent == -EAGAIN;
-        if (sent < 0)
-            return connection->is_blocked;
-        done += channel_drop_sent(parts + done, count - done, (size_t)sent);
-        http2->sent_ms = http2_now_ms(http2);
+    return !http2->connection->is_blocked ||
+           nghttp2_session_get_outbound_queue_size(http2->session) < HTTPD_WAITING_FRAMES_MAX;
+}
+
+/* An idle watch is no work. It is usually older than the other requests. */
+static bool has_work(const struct connection *connection)
+{
+    const struct exchange *exchange;
+    TAILQ_FOREACH_REVERSE(exchange, &connection->http2->open, exchange_list, link)
+    {
+        if (!exchange->is_answered && (!exchange->is_served || exchange->left.length))
+            return true;
     }
-    return true;
+    return false;
 }
 
-static bool send_unsent(struct http2 *http2)
+static struct outbox_options outbox_options(const struct http2 *http2)
 {
-    struct buffer *unsent = &http2->unsent;
-    struct iovec rest = {unsent->bytes, unsent->length};
-    bool is_sound = transmit(http2, &rest, 1);
-    memmove(unsent->bytes, rest.iov_base, rest.iov_len);
-    unsent->length = rest.iov_len;
-    if (!unsent->length)
-        buffer_free(unsent);
-    return is_sound;
+    return (struct outbox_options){.may_receive = may_receive(http2), .has_work = has_work};
 }
 
-/* What the socket does not take is in `unsent` afterwards. */
+/* Returns false if the connection is broken. */
 static bool send_output(struct http2 *http2)
 {
-    bool is_sound = fill_output(http2) && transmit(http2, output.parts, output.count);
-    if (http2->connection->is_blocked) {
-        http2->sent_ms = http2_now_ms(http2);
-        output_keep_rest(&output, &http2->unsent);
-    }
+    bool is_sound = fill_output(http2);
+    if (is_sound)
+        outbox_send(&http2->outbox, &output, outbox_options(http2));
     exchange_on_written(http2);
-    return is_sound;
+    return is_sound && !http2->outbox.is_broken;
 }
 
 void http2_say_goodbye(struct http2 *http2, int32_t last_id)
@@ -351,7 +346,7 @@ static bool must_leave(const struct http2 *http2)
 
 static bool is_over(const struct http2 *http2)
 {
-    return !nghttp2_session_want_read(http2->session) &&
+    return !http2->outbox.lent_bytes && !nghttp2_session_want_read(http2->session) &&
            !nghttp2_session_want_write(http2->session);
 }
 
@@ -380,10 +375,8 @@ static enum http2_outcome send_frames(struct http2 *http2)
     http2->has_greeted = true;
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
         continue_ready(http2);
-        if (http2->unsent.length && !connection->is_blocked && !send_unsent(http2))
-            return HTTP2_BROKEN;
-        if (connection->is_blocked)
-            return HTTP2_WAIT;
+        if (!outbox_flush(&http2->outbox, outbox_options(http2)))
+            return http2->outbox.is_broken ? HTTP2_BROKEN : HTTP2_WAIT;
         if (!send_output(http2))
             return HTTP2_BROKEN;
         bool has_frames = output.bytes > 0;
@@ -399,24 +392,20 @@ static enum http2_outcome send_frames(struct http2 *http2)
 
 /* ---- turns ---- */
 
-/* The frames that wait for a client which does not read must not fill the memory. */
-static bool may_receive(const struct http2 *http2)
-{
-    return !http2->connection->is_blocked ||
-           nghttp2_session_get_outbound_queue_size(http2->session) < HTTPD_WAITING_FRAMES_MAX;
-}
-
 /* Answers are sent at the end of the turn, when connection_wake has the effect that this is called
  * again. */
 static enum http2_outcome run(struct connection *connection)
 {
     struct http2 *http2 = connection->http2;
-    struct buffer *input = &connection->input;
+    struct buffer input = connection->input;
     bool must_send = http2->must_send || !connection->is_readable || connection->ends_if_idle;
-    if (input->length && !use(http2, input->bytes, input->length))
+    connection->input = (struct buffer){0}; /* a job of the sender may append to it */
+    bool is_sound = !input.length || use(http2, input.bytes, input.length);
+    buffer_free(&input);
+    if (!is_sound)
         return HTTP2_BROKEN;
-    buffer_free(input);
-    if (may_receive(http2) && !receive(http2))
+    if (!http2->outbox.lent_bytes && !connection->input.length && may_receive(http2) &&
+        !receive(http2))
         return HTTP2_BROKEN;
     http2->must_send = !must_send;
     if (must_send)
@@ -444,7 +433,8 @@ static bool check(struct http2 *http2, uint64_t now_ms)
 {
     struct connection *connection = http2->connection;
     struct exchange *exchange;
-    bool is_stuck = http2->unsent.length && now_ms >= http2->sent_ms + HTTPD_SEND_MS_MAX;
+    bool is_stuck =
+        http2->outbox.unsent.length && now_ms >= http2->outbox.sent_ms + HTTPD_SEND_MS_MAX;
     bool is_slow = http2->heading && now_ms >= http2->heading_ms + HTTPD_HEAD_MS_MAX;
     uint64_t quiet_ms = now_ms - http2->received_ms;
     bool is_silent = connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS;
@@ -562,7 +552,8 @@ static void begin(struct connection *connection)
     TAILQ_INIT(&http2->open);
     TAILQ_INIT(&http2->ready);
     TAILQ_INIT(&http2->lending);
-    http2->received_ms = http2->sent_ms = http2_now_ms(http2);
+    http2->received_ms = http2_now_ms(http2);
+    http2->outbox.connection = connection;
     if (open_session(http2))
         memory_fail(0); /* there is no other reason */
     if (sends_away(connection))
@@ -583,7 +574,7 @@ static void end(struct connection *connection)
     loop_timer_cancel(connection->server->loop, &http2->ping_timer);
     loop_timer_cancel(connection->server->loop, &http2->greeting_timer);
     nghttp2_session_del(http2->session);
-    buffer_free(&http2->unsent);
+    outbox_close(&http2->outbox);
     free(http2);
     connection->http2 = NULL;
 }

@@ -96,6 +96,14 @@
  * client, and one of this size fills two TCP segments of 64 KiB. */
 #define HTTPD_OUTPUT_BYTES_SOFT (112u << 10)
 #define HTTPD_OUTPUTS_MAX 3u
+/* From so many cores on, a second thread encrypts and writes outputs of at least LENT_BYTES_MIN (outbox.h). */
+#define HTTPD_SENDER_CORES_MIN 4u
+#define HTTPD_LENT_BYTES_MIN (64u << 10)
+/* A connection gives it a further output while it has less than so much, so that it need not wait for one. */
+#define HTTPD_LENT_BYTES_SOFT (2 * HTTPD_OUTPUT_BYTES_SOFT)
+/* While all connections of the process hold more unsent frames, the event loop writes them itself, and each
+ * keeps only one output (HTTPD_CONNECTION_MEMORY_BYTES). */
+#define HTTPD_SENDER_BYTES_SOFT (8u << 20)
 /* Requests that a client may cancel at once, and for each further second. More end the connection. All
  * watches of a client may end together. */
 #define HTTPD_RESETS_MAX (2 * HTTPD_STREAMS_MAX)

@@ -1,5 +1,5 @@
 /* The frames of HTTP/2 for one write. Long parts of responses are not copied, but sent from where they
- * are. Only for http2.c. */
+ * are. Only for http2.c and outbox.c. */
 #pragma once
 
 #include "common/buffer.h"

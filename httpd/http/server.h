@@ -23,6 +23,7 @@
 
 struct connection;
 struct rpc;
+struct worker;
 TAILQ_HEAD(connection_list, connection);
 
 enum http2_outcome {
@@ -89,6 +90,9 @@ struct server {
      * confirms what it has received from a client of HTTP/1.1 immediately, because some send the body
      * only then. */
     const struct http2_functions *http2;
+    struct worker
+        *sender; /* for large outputs of HTTP/2 with TLS (outbox.h); NULL: there is none */
+    bool sender_takes_all; /* for tests: also small outputs, and those without TLS */
 
     struct share_part *share; /* has its metrics; NULL for the server of administrators */
     size_t bodies_bytes;      /* of all requests */
@@ -119,6 +123,7 @@ struct server {
     uint64_t next_balance_ms;
     struct loop_timer hold_timer, pause_timer, drain_timer, polite_timer, http2_timer;
     unsigned streams_count; /* requests in progress with HTTP/2 */
+    size_t sender_bytes;    /* frames that all outboxes hold */
     struct budget budget;
     uint64_t retire_started_ms; /* 0: server_retire was not called */
     uint64_t drain_started_ms;

@@ -1,9 +1,8 @@
 #include "deploy/admin/node/kinds.h"
 
+#include "common/cores.h"
 #include "deploy/admin/node/admin_limits.h"
 
-#include <sched.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -43,21 +42,6 @@ const struct kind kinds[KINDS_COUNT] = {
      .explains_only_gets = true},
 };
 
-/* The cores that this process may use, also in a container with a limit. */
-static unsigned count_cores(void)
-{
-    cpu_set_t set;
-    unsigned cores = sched_getaffinity(0, sizeof(set), &set) ? 1 : (unsigned)CPU_COUNT(&set);
-    double quota, period;
-    FILE *file = fopen("/sys/fs/cgroup/cpu.max", "re");
-    if (!file)
-        return cores;
-    if (fscanf(file, "%lf %lf", &quota, &period) == 2 && quota < period * cores)
-        cores = quota <= period ? 1 : (unsigned)(quota / period + 0.5);
-    (void)fclose(file);
-    return cores;
-}
-
 const struct config_address *kinds_address(const struct kind *kind, const struct config *config)
 {
     const char *at = (const char *)config + kind->address_at;
@@ -87,5 +71,5 @@ unsigned kinds_wanted(const struct kind *kind, const struct config *config)
     if (!kinds_address(kind, config))
         return 0;
     memcpy(&processes, (const char *)config + kind->processes_at, sizeof(processes));
-    return processes ? (unsigned)processes : kinds_default_fronts(count_cores());
+    return processes ? (unsigned)processes : kinds_default_fronts(cores_count());
 }

@@ -20,6 +20,9 @@ test('etcd_monitoring', find_program('etcd_monitoring.py'), suite: 'integration'
 test('etcd_txn', find_program('etcd_txn.py'), suite: ['integration', 'quick'], timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('etcd_sender', find_program('etcd_sender.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('etcd_differences', find_program('etcd_differences.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

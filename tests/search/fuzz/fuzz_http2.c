@@ -177,7 +177,7 @@ static void let_time_pass(uint32_t seconds)
     if (!connection || !connection->http2)
         return;
     connection->http2->received_ms -= 1000u * seconds;
-    connection->http2->sent_ms -= 1000u * seconds;
+    connection->http2->outbox.sent_ms -= 1000u * seconds;
     connection->http2->heading_ms -= 1000u * seconds;
     connection->idle_since_ms -= 10000u * seconds;
     TAILQ_FOREACH(exchange, &connection->http2->open, link)

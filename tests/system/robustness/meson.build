@@ -8,6 +8,11 @@ test('robustness_shaped', robustness, suite: ['integration', 'heavy'], timeout: 
     '--fault=outage'])
 test('robustness_shaped_long', robustness, suite: ['nightly', 'faults'], timeout: 3600, priority: 10,
   depends: binaries, args: [meson.project_build_root(), '--shaped', '--seconds', '360'])
+# etcdd's sender writes every output (httpd/http/outbox.h), without and with TLS.
+foreach mode : ['shaped', 'security']
+  test('robustness_' + mode + '_sender', robustness, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+    args: [meson.project_build_root(), '--' + mode], env: {'CONURE_TEST_SENDER': '1'})
+endforeach
 test('robustness_upgrade', find_program('../../release/previous_release.sh'), suite: ['nightly', 'faults'],
   timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), robustness.full_path(), meson.project_build_root(), '--upgrade'])

@@ -99,20 +99,17 @@ void http2_client_open(struct http2_client *client, struct fixture *fixture, uin
 void http2_client_close(struct http2_client *client)
 {
     nghttp2_session_del(client->session);
+    if (client->tls) {
+        gnutls_deinit(client->tls);
+        gnutls_certificate_free_credentials(client->trust);
+    }
     buffer_free(&client->sent);
     close(client->fd);
 }
 
-static void send_frames(struct http2_client *client)
+static void write_sent(struct http2_client *client)
 {
     struct buffer *sent = &client->sent;
-    const uint8_t *frame;
-    ssize_t length = 1;
-    while (sent->length < 100000 && length > 0) {
-        length = nghttp2_session_mem_send(client->session, &frame);
-        ck_assert_int_ge(length, 0);
-        buffer_append(sent, frame, (size_t)length);
-    }
     ssize_t count = send(client->fd, sent->bytes, sent->length, MSG_NOSIGNAL);
     if (count > 0) {
         sent->length -= (size_t)count;
@@ -120,10 +117,81 @@ static void send_frames(struct http2_client *client)
     }
 }
 
+static ssize_t on_push(gnutls_transport_ptr_t sent, const void *bytes, size_t length)
+{
+    buffer_append(sent, bytes, length);
+    return (ssize_t)length;
+}
+
+static ssize_t on_pull(gnutls_transport_ptr_t fd, void *into, size_t length)
+{
+    return recv(*(const int *)fd, into, length, 0);
+}
+
+static void handshake_turn(struct http2_client *client)
+{
+    write_sent(client);
+    loop_turn(client->fixture->front.loop, 1);
+}
+
+void http2_client_use_tls(struct http2_client *client)
+{
+    ck_assert_int_eq(gnutls_certificate_allocate_credentials(&client->trust), 0);
+    ck_assert_int_eq(gnutls_init(&client->tls, GNUTLS_CLIENT | GNUTLS_NONBLOCK), 0);
+    ck_assert_int_eq(gnutls_set_default_priority(client->tls), 0);
+    ck_assert_int_eq(gnutls_credentials_set(client->tls, GNUTLS_CRD_CERTIFICATE, client->trust), 0);
+    gnutls_transport_set_ptr2(client->tls, &client->fd, &client->sent);
+    gnutls_transport_set_push_function(client->tls, on_push);
+    gnutls_transport_set_pull_function(client->tls, on_pull);
+    int code = GNUTLS_E_AGAIN;
+    WAIT_UNTIL(code != GNUTLS_E_AGAIN,
+               (handshake_turn(client), code = gnutls_handshake(client->tls)));
+    ck_assert_int_eq(code, 0);
+}
+
+static void add_frame(struct http2_client *client, const uint8_t *frame, size_t length)
+{
+    if (!client->tls)
+        buffer_append(&client->sent, frame, length);
+    for (size_t at = 0; client->tls && at < length;) {
+        ssize_t count = gnutls_record_send(client->tls, frame + at, length - at);
+        ck_assert_int_gt(count, 0);
+        at += (size_t)count;
+    }
+}
+
+static void send_frames(struct http2_client *client)
+{
+    const uint8_t *frame;
+    ssize_t length = 1;
+    while (client->sent.length < 100000 && length > 0) {
+        length = nghttp2_session_mem_send(client->session, &frame);
+        ck_assert_int_ge(length, 0);
+        add_frame(client, frame, (size_t)length);
+    }
+    write_sent(client);
+}
+
+/* As recv, but decrypts. A record that is not authentic fails the test. */
+static ssize_t receive_records(struct http2_client *client, uint8_t *into, size_t bytes_max)
+{
+    size_t total = 0;
+    ssize_t count = 1;
+    while (count > 0 && total < bytes_max) {
+        count = gnutls_record_recv(client->tls, into + total, bytes_max - total);
+        total += count > 0 ? (size_t)count : 0;
+    }
+    ck_assert_int_ne(count, GNUTLS_E_DECRYPTION_FAILED);
+    errno = EAGAIN;
+    return total || count != GNUTLS_E_AGAIN ? (ssize_t)total : -1;
+}
+
 static void receive_frames(struct http2_client *client)
 {
     static uint8_t bytes[1u << 18];
-    ssize_t count = client->is_deaf ? -1 : recv(client->fd, bytes, sizeof(bytes), 0);
+    ssize_t count = client->is_deaf ? -1
+                    : client->tls   ? receive_records(client, bytes, sizeof(bytes))
+                                    : recv(client->fd, bytes, sizeof(bytes), 0);
     if (count > 0)
         ck_assert_int_eq(nghttp2_session_mem_recv(client->session, bytes, (size_t)count), count);
     else if (!count || (!client->is_deaf && errno != EAGAIN))

@@ -6,6 +6,7 @@
 #include "tests/unit/httpd/fixture.h"
 #include "tests/unit/unit.h"
 
+#include <gnutls/gnutls.h>
 #include <nghttp2/nghttp2.h>
 #include <stdbool.h>
 
@@ -13,6 +14,8 @@ struct http2_client {
     struct fixture *fixture;
     int fd;
     nghttp2_session *session;
+    gnutls_session_t tls; /* NULL: it does not encrypt */
+    gnutls_certificate_credentials_t trust;
     bool is_closed;                       /* by the server */
     bool is_deaf;                         /* it receives nothing */
     unsigned pongs;                       /* answers to pings */
@@ -38,6 +41,8 @@ struct http2_call {
 
 /* `window`: how many bytes of each answer the client takes; 0: all. */
 void http2_client_open(struct http2_client *client, struct fixture *fixture, uint32_t window);
+/* Shakes hands. Must be the first call after http2_client_open. */
+void http2_client_use_tls(struct http2_client *client);
 void http2_client_close(struct http2_client *client);
 /* Sends, receives, and runs a turn of the event loop. */
 void http2_client_turn(struct http2_client *client);

@@ -1,6 +1,7 @@
 fs = import('fs')
 front_fixture = static_library('front_fixture', 'fixture.c', dependencies: [front_dep, check], implicit_include_directories: false)
 http2_client = static_library('http2_client', 'http2_client.c', dependencies: [http2_dep, check], implicit_include_directories: false)
+certificates = static_library('certificates', 'http/certificates.c', dependencies: [front_dep, check], implicit_include_directories: false)
 foreach path : [
   'test_busy',
   'http/test_channel',
@@ -23,7 +24,7 @@ foreach path : [
 ]
   name = fs.name(path)
   test(name, executable(name, path + '.c', dependencies: [httpd_dep, check],
-    link_args: name == 'test_channel' ? '-Wl,--wrap=send' : [],
+    link_with: certificates, link_args: name == 'test_channel' ? '-Wl,--wrap=send' : [],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
 foreach path : [
@@ -63,6 +64,10 @@ foreach name : ['test_http2', 'test_goaway']
   unit_programs += {'unit/httpd/http' / name: binary}
   test(name, binary, suite: ['unit', 'httpd'], timeout: 120)
 endforeach
+test('test_outbox', executable('test_outbox', 'http/test_outbox.c', 'http/http2_routes.c',
+  link_with: [front_fixture, http2_client, certificates], link_args: ['-Wl,--wrap=worker_submit', '-Wl,--wrap=worker_drain'],
+  dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false),
+  suite: ['unit', 'httpd', 'threads'], timeout: 300)
 subdir('etcd')
 
 # The whole library, so that the linker finds every function that it would need from api/ or report/.

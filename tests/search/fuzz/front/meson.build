@@ -18,7 +18,7 @@ foreach name, parts : {
   'httpd': [httpd_dep, []],
   'etcdd': [etcd_dep, [top / 'httpd/http/exchange.c', top / 'httpd/http/http2.c', top / 'httpd/etcd/rpc/fetch.c',
     top / 'httpd/etcd/rpc/selection.c', top / 'httpd/etcd/rpc/splice.c', top / 'httpd/etcd/rpc/window.c',
-    top / 'httpd/etcd/txn/evaluation.c', top / 'httpd/etcd/kv/range.c', top / 'httpd/http/output.c']],
+    top / 'httpd/etcd/txn/evaluation.c', top / 'httpd/etcd/kv/range.c', top / 'httpd/http/outbox.c', top / 'httpd/http/output.c']],
 }
   fuzz_front = executable('fuzz_' + name, name + '.c', parts[1], link_whole: small_front,
     link_with: fuzz_backend, dependencies: [parts[0], nghttp2],

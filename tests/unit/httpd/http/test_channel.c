@@ -3,6 +3,7 @@
 
 #include "common/buffer.h"
 #include "httpd/http/certificate.h"
+#include "tests/unit/httpd/http/certificates.h"
 #include "tests/unit/unit.h"
 
 #include <errno.h>
@@ -10,8 +11,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define SERVED "NORMAL"
@@ -22,48 +21,6 @@ static char folder[64];
 static gnutls_certificate_credentials_t trust;
 
 /* ---- the certificate ---- */
-
-/* Replaces the file in one step, as tools that renew certificates do. */
-static void write_pem(const char *path, const gnutls_datum_t *pem)
-{
-    char temporary[128];
-    snprintf(temporary, sizeof(temporary), "%s.new", path);
-    FILE *file = fopen(temporary, "w");
-    ck_assert_ptr_nonnull(file);
-    ck_assert_uint_eq(fwrite(pem->data, 1, pem->size, file), pem->size);
-    ck_assert_int_eq(fchmod(fileno(file), 0600), 0);
-    ck_assert_int_eq(fclose(file), 0);
-    ck_assert_int_eq(rename(temporary, path), 0);
-}
-
-/* A new key, and a certificate for `subject` that it signs itself. */
-static void make_certificate(const char *subject, const char *certificate_path,
-                             const char *key_path)
-{
-    static unsigned char serial;
-    gnutls_x509_privkey_t key;
-    gnutls_x509_crt_t certificate;
-    gnutls_datum_t pem;
-    ++serial;
-    ck_assert_int_eq(gnutls_x509_privkey_init(&key), 0);
-    ck_assert_int_eq(gnutls_x509_crt_init(&certificate), 0);
-    ck_assert_int_eq(gnutls_x509_privkey_generate(key, GNUTLS_PK_RSA, 2048, 0), 0);
-    gnutls_x509_crt_set_version(certificate, 3);
-    gnutls_x509_crt_set_serial(certificate, &serial, 1);
-    gnutls_x509_crt_set_activation_time(certificate, time(NULL) - 60);
-    gnutls_x509_crt_set_expiration_time(certificate, time(NULL) + 3600);
-    ck_assert_int_eq(gnutls_x509_crt_set_dn(certificate, subject, NULL), 0);
-    gnutls_x509_crt_set_key(certificate, key);
-    ck_assert_int_eq(gnutls_x509_crt_sign2(certificate, certificate, key, GNUTLS_DIG_SHA256, 0), 0);
-    ck_assert_int_eq(gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, &pem), 0);
-    write_pem(certificate_path, &pem);
-    gnutls_free(pem.data);
-    ck_assert_int_eq(gnutls_x509_privkey_export2(key, GNUTLS_X509_FMT_PEM, &pem), 0);
-    write_pem(key_path, &pem);
-    gnutls_free(pem.data);
-    gnutls_x509_crt_deinit(certificate);
-    gnutls_x509_privkey_deinit(key);
-}
 
 static void replace_certificate(void)
 {
@@ -285,7 +242,16 @@ static bool read_some(struct pair *pair, uint64_t *at, size_t bytes_max)
     return true;
 }
 
-START_TEST(test_channel_loses_nothing_if_the_client_is_slow)
+/* The server must respond with an update of its own keys. */
+static void request_key_update(struct pair *pair)
+{
+    char byte;
+    ck_assert_int_eq(gnutls_session_key_update(pair->client, GNUTLS_KU_PEER), 0);
+    ck_assert_int_eq((int)channel_receive(&pair->server, &byte, 1), -EAGAIN);
+}
+
+/* GnuTLS accepts only a few key updates in a second. */
+static void send_to_slow_client(unsigned key_updates)
 {
     static uint8_t bytes[20000];
     struct pair pair;
@@ -305,6 +271,10 @@ START_TEST(test_channel_loses_nothing_if_the_client_is_slow)
             ssize_t count = channel_send(&pair.server, parts, 2);
             ck_assert(count > 0 || count == -EAGAIN);
             at += count > 0 ? (size_t)count : 0;
+            if (count == -EAGAIN && key_updates && waits % 100 == 50) {
+                request_key_update(&pair);
+                key_updates--;
+            }
             if (count == -EAGAIN) /* the client may still lack the end of a record */
                 (void)read_some(&pair, &received, 1 + ++waits % 500);
         }
@@ -314,8 +284,20 @@ START_TEST(test_channel_loses_nothing_if_the_client_is_slow)
         ;
     ck_assert_uint_eq(received, sent);
     ck_assert_uint_gt(waits, ANSWERS / 10);
+    ck_assert_uint_eq(key_updates, 0);
     pair_close(&pair);
     end();
+}
+
+START_TEST(test_channel_loses_nothing_if_the_client_is_slow)
+{
+    send_to_slow_client(0);
+}
+END_TEST
+
+START_TEST(test_channel_updates_its_keys_while_the_socket_is_full)
+{
+    send_to_slow_client(3);
 }
 END_TEST
 
@@ -460,5 +442,6 @@ UNIT_MAIN("channel", test_channel_reads_16_certificates_of_a_chain,
           test_channel_tells_the_client_that_it_may_use_http2,
           test_channel_reads_the_name_of_the_client,
           test_channel_loses_nothing_if_the_client_is_slow,
+          test_channel_updates_its_keys_while_the_socket_is_full,
           test_channel_sends_the_end_of_a_response_at_once,
           test_channel_says_that_it_has_received_more)

@@ -194,7 +194,7 @@ START_TEST(test_http2_responses_share_writes_and_survive_a_full_socket)
         http2_call_open(&calls[i], &client, "/test/echo", NULL);
         http2_call_send(&calls[i], text + i, lengths[i], true);
         if (i == 79)
-            HTTP2_WAIT_FOR(&client, connection_of_client()->unsent.length);
+            HTTP2_WAIT_FOR(&client, connection_of_client()->outbox.unsent.length);
     }
     HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count >= CALLS - 80);
     client.is_deaf = false;
@@ -537,8 +537,8 @@ START_TEST(test_http2_client_that_receives_nothing_is_disconnected)
                      0);
     for (unsigned i = 0; i < COUNT; i++)
         http2_call_begin(&calls[i], &client, "GET", "/test/big", NULL, NULL);
-    HTTP2_WAIT_FOR(&client, response_bytes() && connection_of_client()->unsent.length);
-    connection_of_client()->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
+    HTTP2_WAIT_FOR(&client, response_bytes() && connection_of_client()->outbox.unsent.length);
+    connection_of_client()->outbox.sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
     check_times();
     HTTP2_WAIT_FOR(&client, TAILQ_EMPTY(&fixture.front.server.connections));
     for (unsigned i = 0; i < COUNT; i++)
