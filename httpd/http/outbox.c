@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Shortens the parts by what the socket takes. Returns 0, -EAGAIN, or the error of the channel. */
 static int transmit(struct channel *channel, struct iovec *parts, unsigned count, size_t *total)
@@ -46,12 +47,18 @@ struct job {
     size_t sent;
 };
 
+/* A small job may still receive much. */
+static size_t weight_of(const struct job *job)
+{
+    return MAX(job->frames.length, HTTPD_INPUT_BYTES_MAX);
+}
+
 /* Returns false at the end of the connection. */
 static bool receive(struct channel *channel, struct buffer *into)
 {
     uint8_t bytes[HTTPD_INPUT_BYTES_MAX];
     while (into->length < sizeof(bytes)) {
-        ssize_t count = channel_receive(channel, bytes, sizeof(bytes));
+        ssize_t count = channel_receive(channel, bytes, sizeof(bytes) - into->length);
         if (count <= 0)
             return count == -EAGAIN;
         buffer_append(into, bytes, (size_t)count);
@@ -82,7 +89,7 @@ static void end_job(void *context, int code)
     note_write(outbox, code, job->sent);
     buffer_append(&outbox->unsent, job->frames.bytes + job->sent, job->frames.length - job->sent);
     buffer_append(&connection->input, job->received.bytes, job->received.length);
-    outbox->lent_bytes -= job->frames.length;
+    outbox->lent_bytes -= weight_of(job);
     count_memory(outbox);
     if (!outbox->lent_bytes && channel_has_received(&connection->channel))
         connection->is_readable = true;
@@ -103,7 +110,7 @@ static void lend(struct outbox *outbox, bool may_receive)
     if (!outbox->lent_bytes)
         outbox->is_stopped = false;
     outbox->unsent = (struct buffer){0};
-    outbox->lent_bytes += job->frames.length;
+    outbox->lent_bytes += weight_of(job);
     worker_submit(outbox->connection->server->sender, &job->work);
 }
 
