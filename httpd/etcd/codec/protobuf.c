@@ -148,11 +148,16 @@ int protobuf_decode(const struct schema *schema, const uint8_t *bytes, size_t le
 
 /* ---- encoding ---- */
 
+void protobuf_encode_sized(const struct schema *schema, const void *message, size_t bytes,
+                           struct buffer *into)
+{
+    uint8_t *end = schema->protobuf_put(buffer_extend(into, bytes), message);
+    assert(end == into->bytes + into->length);
+}
+
 void protobuf_encode(const struct schema *schema, const void *message, struct buffer *into)
 {
-    uint8_t *end =
-        schema->protobuf_put(buffer_extend(into, schema->protobuf_bytes(message)), message);
-    assert(end == into->bytes + into->length);
+    protobuf_encode_sized(schema, message, schema->protobuf_bytes(message), into);
 }
 
 void protobuf_put_member(const struct field *field, const void *message, struct buffer *into)

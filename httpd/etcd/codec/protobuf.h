@@ -11,6 +11,9 @@ int protobuf_decode(const struct schema *schema, const uint8_t *bytes, size_t le
 /* Appends a message, or one of its members. */
 void protobuf_encode(const struct schema *schema, const void *message, struct buffer *into);
 void protobuf_put_member(const struct field *field, const void *message, struct buffer *into);
+/* protobuf_encode for a caller that has the result of schema->protobuf_bytes. */
+void protobuf_encode_sized(const struct schema *schema, const void *message, size_t bytes,
+                           struct buffer *into);
 /* Appends one element of a list of messages. */
 void protobuf_put_record(const struct field *list, const void *record, struct buffer *into);
 /* Its size. Of bytes and texts, only the length is read. */

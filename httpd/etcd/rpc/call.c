@@ -6,6 +6,7 @@
 #include "httpd/backend/auth/refresh.h"
 #include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/status/diversion.h"
+#include "httpd/etcd/codec/protobuf.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
@@ -349,8 +350,8 @@ void call_answer(struct call *call, const struct schema *schema, const void *ans
     size_t bytes = schema->protobuf_bytes(answer);
     (void)buffer_reserve(&body, FRAME_GRPC_HEAD_BYTES + bytes);
     size_t begin = frame_begin(call->encoding, false, &body);
-    if (call->encoding == ENCODING_PROTOBUF) /* message_encode would calculate the size again */
-        (void)schema->protobuf_put(buffer_extend(&body, bytes), answer);
+    if (call->encoding == ENCODING_PROTOBUF)
+        protobuf_encode_sized(schema, answer, bytes, &body);
     else
         message_encode(schema, call->encoding, answer, &body);
     frame_end(call->encoding, false, &body, begin);
