@@ -47,6 +47,11 @@ struct job {
     size_t sent;
 };
 
+static bool is_large(const struct job *job)
+{
+    return job->frames.length >= HTTPD_LENT_BYTES_MIN;
+}
+
 /* A small job may still receive much. */
 static size_t weight_of(const struct job *job)
 {
@@ -90,6 +95,7 @@ static void end_job(void *context, int code)
     buffer_append(&outbox->unsent, job->frames.bytes + job->sent, job->frames.length - job->sent);
     buffer_append(&connection->input, job->received.bytes, job->received.length);
     outbox->lent_bytes -= weight_of(job);
+    outbox->large_jobs -= is_large(job);
     count_memory(outbox);
     if (!outbox->lent_bytes && channel_has_received(&connection->channel))
         connection->is_readable = true;
@@ -111,6 +117,7 @@ static void lend(struct outbox *outbox, bool may_receive)
         outbox->is_stopped = false;
     outbox->unsent = (struct buffer){0};
     outbox->lent_bytes += weight_of(job);
+    outbox->large_jobs += is_large(job);
     worker_submit(outbox->connection->server->sender, &job->work);
 }
 
@@ -159,7 +166,8 @@ bool outbox_flush(struct outbox *outbox, struct outbox_options options)
     if (outbox->unsent.length || outbox->is_broken)
         return false;
     return !outbox->lent_bytes ||
-           (outbox->lent_bytes < HTTPD_LENT_BYTES_SOFT && sender_has_space(outbox));
+           (outbox->large_jobs && outbox->lent_bytes < HTTPD_LENT_BYTES_SOFT &&
+            sender_has_space(outbox));
 }
 
 /* While the channel is lent, small outputs must take the same way. */

@@ -14,6 +14,8 @@ struct outbox {
     struct buffer unsent; /* frames for which the socket had no space */
     uint64_t sent_ms;     /* when it last took some, or became full */
     size_t lent_bytes;    /* in jobs; unless it is 0, the event loop must not use the channel */
+    unsigned
+        large_jobs; /* only behind these may further ones follow, so that the channel returns */
     size_t counted_bytes; /* its part of server.sender_bytes */
     bool is_broken;
     bool is_stopped; /* belongs to the sender: a job has left a rest, so the later ones must, too */

@@ -90,8 +90,7 @@ struct server {
      * confirms what it has received from a client of HTTP/1.1 immediately, because some send the body
      * only then. */
     const struct http2_functions *http2;
-    struct worker
-        *sender; /* for large outputs of HTTP/2 with TLS (outbox.h); NULL: there is none */
+    struct worker *sender; /* for large outputs with TLS (outbox.h); may be NULL */
     bool sender_takes_all; /* for tests: also small outputs, and those without TLS */
 
     struct share_part *share; /* has its metrics; NULL for the server of administrators */

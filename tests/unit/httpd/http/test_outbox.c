@@ -228,6 +228,15 @@ START_TEST(test_outbox_leaves_a_lent_channel_to_the_sender)
 }
 END_TEST
 
+static void send_small_outputs(struct connection *connection)
+{
+    for (unsigned i = 0; i < 100; i++) {
+        ck_assert_int_eq(nghttp2_submit_ping(connection->http2->session, 0, NULL), 0);
+        connection_wake(connection);
+        http2_client_turn(&client);
+    }
+}
+
 /* Each job may receive for the connection, so small ones must not pile up. */
 START_TEST(test_outbox_limits_the_jobs_of_a_connection)
 {
@@ -235,15 +244,29 @@ START_TEST(test_outbox_limits_the_jobs_of_a_connection)
     struct connection *connection = begin();
     http2_call_begin(&other, &client, "GET", "/test/hold", NULL, NULL);
     begin_lent_echo(&call, connection, HTTPD_LENT_BYTES_MIN);
-    for (unsigned i = 0; i < 100; i++) {
-        ck_assert_int_eq(nghttp2_submit_ping(connection->http2->session, 0, NULL), 0);
-        connection_wake(connection);
-        http2_client_turn(&client);
-    }
+    send_small_outputs(connection);
     ck_assert_uint_gt(jobs, 1);
     ck_assert_uint_le(jobs, HTTPD_LENT_BYTES_SOFT / HTTPD_INPUT_BYTES_MAX);
     continue_sender();
     expect_echo(&call, HTTPD_LENT_BYTES_MIN);
+    end();
+}
+END_TEST
+
+/* The sender stops between the large part of the response and its small rest. */
+START_TEST(test_outbox_takes_the_channel_back_after_the_large_outputs)
+{
+    enum { BYTES = HTTPD_OUTPUT_BYTES_SOFT + (32u << 10) };
+    struct http2_call call;
+    struct connection *connection = begin();
+    stop_sender(2);
+    begin_echo(&call, &client, BYTES);
+    HTTP2_WAIT_FOR(&client, is_stopped && !connection->http2->outbox.large_jobs);
+    unsigned before = jobs;
+    send_small_outputs(connection);
+    ck_assert_uint_eq(jobs, before);
+    continue_sender();
+    expect_echo(&call, BYTES);
     end();
 }
 END_TEST
@@ -364,6 +387,7 @@ UNIT_MAIN("outbox", test_outbox_lends_only_large_outputs_of_a_busy_connection,
           test_outbox_keeps_the_order_with_full_sockets_and_key_updates,
           test_outbox_leaves_a_lent_channel_to_the_sender,
           test_outbox_limits_the_jobs_of_a_connection,
+          test_outbox_takes_the_channel_back_after_the_large_outputs,
           test_outbox_holds_back_the_jobs_behind_a_rest,
           test_outbox_survives_an_abort_of_what_is_lent, test_outbox_ends_with_its_connection,
           test_outbox_writes_everything_before_the_connection_ends,
