@@ -43,6 +43,7 @@ enum inherit_mark {
     INHERIT_RESTART_STORAGED = 1024,
     INHERIT_RESTART_RAFTD = 1025,
     INHERIT_RESTART_FRONT = 1026, /* any of them; a front end looks at it once, after SIGTERM */
+    INHERIT_NODE_STOPS = 1027,    /* no restart: the sockets for clients must stay shut */
 };
 /* The byte that it locks after the command `stop` for that daemon. */
 #define INHERIT_STOP_OF(restart) ((enum inherit_mark)((restart) + 16))

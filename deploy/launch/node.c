@@ -9,6 +9,7 @@
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/process/inherit.h"
+#include "common/process/listen.h"
 #include "common/process/watchdog.h"
 #include "common/signal_names.h"
 #include "common/text.h"
@@ -17,6 +18,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
@@ -80,16 +82,28 @@ static void stop_next(struct node *node)
         loop_stop(node->loop, node->exit_code);
 }
 
+/* New clients are then refused, instead of reset after their request, even if a front end is slow to close
+ * its copy. But systemd keeps the sockets, and their waiting clients, for the next start. */
+static void close_sockets(const struct node *node)
+{
+    inherit_set_mark(node->share_fd, INHERIT_NODE_STOPS, true);
+    for (unsigned i = 0; i < PLAN_KINDS; i++) {
+        const struct service_kind *kind = &node->plan->kinds[i];
+        if (!kind_is_front(kind))
+            continue;
+        if (!getenv("NOTIFY_SOCKET"))
+            listen_shut(kind->listen_fd);
+        (void)close(kind->listen_fd);
+    }
+}
+
 void node_stop(struct node *node, int exit_code)
 {
     if (node->phase == NODE_STOPPING)
         return;
     node->phase = NODE_STOPPING;
     node->exit_code = exit_code;
-    /* Unless systemd keeps the sockets, new clients are then refused, instead of reset after their request. */
-    for (unsigned i = 0; i < PLAN_KINDS; i++)
-        if (kind_is_front(&node->plan->kinds[i]))
-            (void)close(node->plan->kinds[i].listen_fd);
+    close_sockets(node);
     inherit_notify("STOPPING=1");
 }
 

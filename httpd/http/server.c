@@ -1,6 +1,8 @@
 #include "httpd/http/server.h"
 
 #include "common/clock.h"
+#include "common/process/inherit.h"
+#include "common/process/listen.h"
 #include "httpd/http/capacity.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/connection.h"
@@ -132,7 +134,8 @@ static bool accept_one(struct server *server)
             admit(server, connection);
         return true;
     }
-    if (errno == EINVAL && !listen(server->listen_fd, LIMIT_LISTEN_BACKLOG))
+    if (errno == EINVAL &&
+        (inherit_has_mark(INHERIT_NODE_STOPS) || !listen(server->listen_fd, LIMIT_LISTEN_BACKLOG)))
         return false; /* this process or another one had shut it */
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM ||
         errno == EADDRINUSE) {
@@ -222,14 +225,12 @@ void server_set_diverting(struct server *server, bool is_diverting, bool shuts_o
     server->shuts_out = shuts_out;
 }
 
-/* The socket stays bound, and accept_one makes it listen again. shutdown cannot do this: if another process has
- * already called it, Linux remembers the second call, and each later connection seems to have ended. */
+/* accept_one makes the socket listen again. */
 void server_set_shut(struct server *server, bool is_shut)
 {
     if (is_shut && !server->is_shut && !server->is_draining) {
         stop_accepting(server);
-        (void)connect(server->listen_fd, &(struct sockaddr){.sa_family = AF_UNSPEC},
-                      sizeof(struct sockaddr));
+        listen_shut(server->listen_fd);
     }
     server->is_shut = is_shut;
     accept_if_possible(server);

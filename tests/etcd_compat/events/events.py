@@ -23,9 +23,11 @@ def rolling_restart(store, report):
         """A refused connection tells the client that it may send the write elsewhere, and a reset does not."""
         outcome(stream.receive)
         report("connection after the end of a watch", outcome(client.call, "Put", key=b"a"))
+        slow_processes.close()
 
-    with running(store, report):
+    with running(store, report), contextlib.ExitStack() as slow_processes:
         for index, client in enumerate(map(Json, store.addresses)):
+            slow_processes.enter_context(store.one_process_accepts(index))
             stream = client.stream("Watch", create_request={"key": b"never written"})
             stream.receive()
             store.stop_and_start(index, connect_again)
