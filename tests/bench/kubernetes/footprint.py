@@ -114,12 +114,13 @@ def quiet(client: Client, stores: list[Cluster], objects: int, rounds: int, seco
 
 
 def files(client: Client, contents: dict[Cluster, Figures]) -> Iterator[Sample]:
-    """Each store is one empty node, and gets so many "objects" with values of so many "bytes"."""
+    """Each store is one empty node, and gets so many "objects": "pods", or random values of so many "bytes"."""
     for phase, command in ("fresh", "create"), ("90% deleted", "thin out"):
         data = {store: succeeded(store, client.run(store, command, **each)) for store, each in contents.items()}
         wait_until_at_rest(list(contents))
         for store, each in contents.items():
             file, = processes.database_files(store)
             reported = store.nodes[0].figures()[ETCD_SIZE if store.name == "etcd" else CONURE_SIZE]
-            yield f"{each['bytes']:,} bytes, {phase}", store.name, {
+            values = "pods" if each["pods"] else f"{each['bytes']:,} bytes"
+            yield f"{values}, {phase}", store.name, {
                 "data_mb": data[store]["data_mb"], "size_mb": reported / 1e6, "file_mb": file.stat().st_size / 1e6}

@@ -19,13 +19,15 @@ SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
           "mixed": {"nodes": 1, "tls": False, "objects": 0}}
 PUBLISHED = ["quiet", "files", "cluster", "small", "large", "cold"]
 NOT_IN_SMALL = ("count", "first key", "grant, put, revoke", "contended lock")  # far ahead at any size
-VALUE_BYTES = (100, 1_000, 2_100, 5_000, 20_000)  # in the setup files
+# The values of the setup files: random bytes, and pods with about that size on average.
+VALUES = [*({"bytes": size, "pods": False} for size in (100, 1_000, 2_100, 5_000, 20_000)),
+          {"bytes": 4_900, "pods": True}]
 DATA_BYTES = 30_000_000  # limits the number of its larger objects
 SHORT_HISTORY = "64KiB"  # of its store "short", a second ConureDB
 LEAST = {"rounds": 5, "seconds": 2, "cold_rounds": 3, "cold_seconds": 15, "warm_seconds": 5, "quiet_seconds": 10,
          "large_rounds": 3, "large_seconds": 1}
 # The options that a published run does not have.
-UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb", "connections", "large_part", "cpus")
+UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb", "connections", "large_part", "cpus", "pods")
 
 
 class Link(NamedTuple):

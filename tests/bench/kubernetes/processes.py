@@ -161,8 +161,8 @@ def access(store: Cluster) -> Figures:
 class Client:
     """The program in load/. After a failure, the next command starts it again."""
 
-    def __init__(self, program: pathlib.Path) -> None:
-        self.program = program
+    def __init__(self, program: pathlib.Path, uses_pods: bool = False) -> None:
+        self.program, self.uses_pods = program, uses_pods
         self.child: Any = None
         self.stores: set[Cluster] = set()
 
@@ -175,7 +175,7 @@ class Client:
     def send(self, command: Figures) -> None:
         self.child = self.child or subprocess.Popen([self.program], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                                     bufsize=0, env=os.environ | {"GOMEMLIMIT": "4GiB"})
-        self.child.stdin.write(json.dumps(command).encode() + b"\n")
+        self.child.stdin.write(json.dumps({"pods": self.uses_pods} | command).encode() + b"\n")
 
     def receive(self) -> Figures:
         if line := self.child.stdout.readline():

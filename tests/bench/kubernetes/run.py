@@ -87,7 +87,7 @@ class Benchmark:
         if "ceiling" in options.stores:
             self.programs["ceiling"] = processes.build_go("ceiling", folder)
         self.pki = processes.make_pki(folder)
-        self.client = processes.Client(processes.build_go("load", folder))
+        self.client = processes.Client(processes.build_go("load", folder), options.pods)
         self.client.send({"do": "workloads"})
         offer = self.client.receive()
         self.overwrites = (options.history_mb << 20) // offer["value_bytes"]
@@ -255,9 +255,9 @@ class Benchmark:
         with contextlib.ExitStack() as stack:
             contents = {}
             for name in *flags, *sorted(self.databases):
-                for size in method.VALUE_BYTES:
+                for values in method.VALUES:
                     store = stack.enter_context(self.running(name, setup, *flags.get(name, [])))
-                    contents[store] = {"bytes": size, "objects": min(setup["objects"], method.DATA_BYTES // size)}
+                    contents[store] = values | {"objects": min(setup["objects"], method.DATA_BYTES // values["bytes"])}
             yield from Rounds(footprint.files(self.client, contents)).rows()
 
     def step(self, store: Cluster, size: int) -> Figures:
@@ -327,6 +327,7 @@ def parse() -> argparse.Namespace:
     add("--nodes", type=int, choices=(1, 3), help="instead of the setup's")
     add("--tls", choices=("off", "on"), help="mTLS for clients, instead of the setup's")
     add("--objects", type=int, help="instead of the setup's")
+    add("--pods", action="store_true", help="realistic values, instead of repeated letters and random bytes")
     add("--history-mb", type=int, default=0, help="MiB of overwrites between the first revision and the old one")
     add("--only", default="", metavar="REGEX", help="the workloads whose names contain a match")
     add("--cpus", metavar="LIST", help="the cores of the stores, such as 0-7 (all); the client may use all")
@@ -358,6 +359,8 @@ def parse() -> argparse.Namespace:
         parser.error("--objects must be at least 10")
     if {"cold", "files", "large"} & set(options.setups) and options.nodes == 3:
         parser.error("the setups cold, files and large have one node: choose other --setups")
+    if options.pods and ("ceiling" in options.stores or "mixed" in options.setups):
+        parser.error("--pods works neither with the store ceiling nor with the setup mixed")
     if options.publish and (departures := list(method.departures(vars(options), options.partial))):
         parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options

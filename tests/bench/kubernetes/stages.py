@@ -25,7 +25,7 @@ GOROUTINES = {"profiler": r"runtime/pprof|http/pprof",
               "apply": r"fifo\)\.run|backend\)\.run",
               "log": r"raftNode\)\.start",
               "raft": r"\(\*node\)\.run",
-              "read index": r"linearizableReadLoop"}
+              "read index": r"[lL]inearizableReadLoop"}
 PER_CONNECTION = ("reader", "writer")
 PROFILE_S = 3600  # it is ended earlier
 LEAST_SHARE = 0.01  # of the total; a smaller stage cannot be the limit, and is not saved

@@ -48,6 +48,9 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
                f"--previous {build} --cpus {min(os.sched_getaffinity(0))}")
     assert row["workload"] == "get; 8 connections, TLS", row
     assert ["etcdd #2" in stages for each in row["stores"].values() for stages in each["stages"]] == [True] * 4, row
+    rows = run("--setups small large --large-part measured --large-rounds 1 --large-seconds 0.05 --connections 1 "
+               "--stores conure --pods")
+    assert len(rows) >= 10 + 11, rows
     mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")
     assert all(step["events"] == 3 * step["writes"] > 0 for step in mixed["stores"]["conure"]["steps"]
                if "overload" not in step), mixed
@@ -56,6 +59,7 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     assert (fresh["short"]["data_mb"], deleted["short"]["data_mb"]) == ([22.04], [2.204]), files
     assert 2.2 < deleted["short"]["size_mb"][0] <= deleted["short"]["file_mb"][0] < 11, "the file has shrunk"
     assert min(fresh["short"]["size_mb"] + deleted["conure"]["size_mb"]) > 22, "the history keeps deleted values"
+    assert 4800 < files["pods, fresh"]["conure"]["data_mb"][0] * 1e6 / OBJECTS < 5000, files
 
 
 def test_disk_writes(build: str, folder: pathlib.Path) -> None:
@@ -100,6 +104,7 @@ def test_failures(build: str, folder: pathlib.Path) -> None:
         for workload in ("paged list", "keys only", "count", "first key", "unpaged list"):
             assert "instead of" in error(workload, objects=OBJECTS + 1), workload
         assert "in a read at revision" in error("paged list", old=1 << 40), "the updates seem to be lost"
+        assert "another value" in error("paged list", pods=True)
         store.kill(0)
         assert error("paged list") == "", "the store is started again"
         pair = {"key": b"/registry/pods/ns-007/pod-00000007", "value": b"other"}

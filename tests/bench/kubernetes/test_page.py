@@ -207,7 +207,7 @@ class Writer(unittest.TestCase):
         options = [{"rounds": 4}, {"seconds": 1.9}, {"cold_seconds": 14}, {"objects": 100}, {"only": "get"},
                    {"tls": "off"}, {"setups": ["small"]}, {"stores": ["conure"]}, {"cold_rounds": 2},
                    {"quiet_seconds": 9}, {"large_rounds": 2}, {"connections": 1}, {"large_part": "estimate"},
-                   {"cpus": "0"}]
+                   {"cpus": "0"}, {"pods": True}]
         changes = [*(lambda run, each=each: run["about"]["options"].update(each) for each in options),
                    lambda run: run["about"].pop("minutes"),
                    lambda run: run["rows"][1]["stores"]["etcd"].update(error="timed out")]

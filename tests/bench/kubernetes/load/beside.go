@@ -29,8 +29,18 @@ func scatter(c command) (result, error) {
 		if i >= c.Objects {
 			return etcd.OpPut(leases.key(i-c.Objects), leases.value(0))
 		}
-		return etcd.OpPut(objects.Key(order[i]), string(value))
+		return etcd.OpPut(objects.Key(order[i]), podOr(order[i], string(value)))
 	}, func(int, int64) {})
+}
+
+func checkScattered(object *mvccpb.KeyValue) error {
+	pod := objects.Pod(objects.Number(object.Key))
+	if pod == "" {
+		return pods.check(object)
+	} else if string(object.Value) != pod {
+		return wrong("%q has another value", object.Key)
+	}
+	return nil
 }
 
 // listFrom reads the objects of a namespace and of all later ones, and counts them as they arrive.
@@ -40,7 +50,7 @@ func listFrom(ctx context.Context, client *etcd.Client, all, first int, listed *
 		count += objects.CountIn(each, all)
 	}
 	return readPages(ctx, client, objects.Namespace(first), etcd.GetPrefixRangeEnd(objects.Prefix), 0, count,
-		func(object *mvccpb.KeyValue) error { listed.Add(1); return pods.check(object) })
+		func(object *mvccpb.KeyValue) error { listed.Add(1); return checkScattered(object) })
 }
 
 // pace sends updates until `running` ends. It waits for those in flight, because they may be the slowest.

@@ -4,6 +4,7 @@ package main
 import (
 	"fmt"
 	"math/rand"
+	"strings"
 
 	"../objects"
 	etcd "go.etcd.io/etcd/clientv3"
@@ -15,10 +16,29 @@ const (
 	largeBytes = 500_000
 )
 
-var bulk = noise(2 * largeBytes)
+var (
+	bulkNoise = noise(2 * largeBytes)
+	bulkPods  = strings.Join(objects.Pods(largeBytes/1000), "")
+	bulk      string
+)
+
+func choose(usesPods bool) {
+	objects.UsePods(usesPods)
+	if bulk = bulkNoise; usesPods {
+		bulk = bulkPods
+	}
+}
 
 // anyValue differs from the value that it replaces, so the history has to keep both.
 func anyValue(bytes int) string { return bulk[rand.Intn(largeBytes):][:bytes] }
+
+// podOr returns the pod with this number, if the values are realistic.
+func podOr(number int, other string) string {
+	if pod := objects.Pod(number); pod != "" {
+		return pod
+	}
+	return other
+}
 
 func largeObject(number int) (key, value string) {
 	return fmt.Sprint("/large/", number), bulk[number:][:largeBytes]
@@ -85,7 +105,9 @@ func (s *store) getMany() error {
 }
 
 func (s *store) putMany() error {
-	ops, response, err := s.transact(func(key string) etcd.Op { return etcd.OpPut(key, anyValue(objects.ValueBytes)) })
+	ops, response, err := s.transact(func(key string) etcd.Op {
+		return etcd.OpPut(key, podOr(rand.Int(), anyValue(objects.ValueBytes)))
+	})
 	if err != nil {
 		return err
 	}

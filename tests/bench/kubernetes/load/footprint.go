@@ -45,22 +45,26 @@ func trickle(c command) (result, error) {
 	return result{"late_s": time.Since(start).Seconds() - c.Seconds}, nil
 }
 
-// live checks the number of objects, and reports the size of their keys and values.
-func live(c command, count int) (result, error) {
+// live checks that so many objects are left, and reports the size of their keys and values.
+func live(c command, numbers []int) (result, error) {
 	ctx, cancel := limited(patience)
 	defer cancel()
-	s := &store{Client: c.client(""), contents: contents{Objects: count}, ctx: ctx}
-	return result{"data_mb": float64(count*(len(objects.Key(0))+c.Bytes)) / 1e6}, s.list(0, etcd.WithCountOnly())
+	bytes, random := 0, noise(c.Bytes)
+	for _, number := range numbers {
+		bytes += len(objects.Key(number)) + len(podOr(number, random))
+	}
+	s := &store{Client: c.client(""), contents: contents{Objects: len(numbers)}, ctx: ctx}
+	return result{"data_mb": float64(bytes) / 1e6}, s.list(0, etcd.WithCountOnly())
 }
 
-// create stores objects of c.Bytes in random order.
+// create stores pods, or random values of c.Bytes, in random order.
 func create(c command) (result, error) {
 	order := rand.New(rand.NewSource(1)).Perm(c.Objects)
-	put := func(i int) etcd.Op { return etcd.OpPut(objects.Key(order[i]), noise(c.Bytes)) }
+	put := func(i int) etcd.Op { return etcd.OpPut(objects.Key(order[i]), podOr(order[i], noise(c.Bytes))) }
 	if err := putAll(c.client(""), 0, c.Objects, put, func(int, int64) {}); err != nil {
 		return nil, err
 	}
-	return live(c, c.Objects)
+	return live(c, order)
 }
 
 // thinOut deletes random objects, compacts, and defragments the only node.
@@ -78,5 +82,5 @@ func thinOut(c command) (result, error) {
 	if _, err := c.client("").Defragment(ctx, c.Endpoints[0]); err != nil {
 		return nil, err
 	}
-	return live(c, kept)
+	return live(c, order[:kept])
 }

@@ -29,10 +29,11 @@ type command struct {
 	Patience      float64 // seconds, for the last operations of a measurement
 	Started       float64 // when the store's process started, in seconds since 1970
 	Workload      string
-	Nodes         int // of the simulated cluster
-	Connections   int // to each endpoint; 0 means 1
-	Bytes         int // of each value
-	From, To      int // the numbers of the operations that are sent
+	Nodes         int  // of the simulated cluster
+	Connections   int  // to each endpoint; 0 means 1
+	Bytes         int  // of each value
+	Pods          bool // realistic values, instead of repeated letters and random bytes
+	From, To      int  // the numbers of the operations that are sent
 	contents
 }
 
@@ -159,6 +160,7 @@ func main() {
 		if err := input.Decode(&c); err != nil {
 			log.Fatal(err)
 		}
+		choose(c.Pods)
 		figures, err := commands[c.Do](c)
 		if errors.Is(err, context.Canceled) {
 			err = errors.New("timed out")

@@ -4,6 +4,7 @@ package objects
 import (
 	"bytes"
 	"fmt"
+	"strings"
 )
 
 const (
@@ -22,9 +23,35 @@ const (
 	Updated
 )
 
-var fillers = [...][]byte{Created: filler("c"), Overwritten: filler("o"), Updated: filler("u")}
+var fillers = [...]string{Created: filler("c"), Overwritten: filler("o"), Updated: filler("u")}
 
-func filler(letter string) []byte { return bytes.Repeat([]byte(letter), ValueBytes-digits) }
+var pods []string // if there are any, they replace the fillers
+
+// UsePods chooses between realistic values and repeated letters.
+func UsePods(uses bool) {
+	if !uses {
+		pods = nil
+	} else if pods == nil {
+		pods = Pods(1009)
+	}
+}
+
+// Pod returns one of many, or "" without UsePods.
+func Pod(number int) string {
+	if pods == nil {
+		return ""
+	}
+	return pods[number%len(pods)]
+}
+
+func rest(number int, generation Generation) string {
+	if pods == nil {
+		return fillers[generation]
+	}
+	return Pod(number + int(generation))[digits:]
+}
+
+func filler(letter string) string { return strings.Repeat(letter, ValueBytes-digits) }
 
 func Key(number int) string {
 	return fmt.Sprintf("%sns-%03d/pod-%0*d", Prefix, number%Namespaces, digits, number)
@@ -37,7 +64,7 @@ func Namespace(number int) string { return fmt.Sprintf("%sns-%03d/", Prefix, num
 func CountIn(namespace, all int) int { return (all - namespace + Namespaces - 1) / Namespaces }
 
 func Value(key string, generation Generation) string {
-	return key[len(key)-digits:] + string(fillers[generation])
+	return key[len(key)-digits:] + rest(Number([]byte(key)), generation)
 }
 
 // Number is the inverse of Key, or -1.
@@ -53,5 +80,5 @@ func Number(key []byte) (number int) {
 
 // IsValue compares with Value, without allocating.
 func IsValue(value, key []byte, generation Generation) bool {
-	return bytes.HasPrefix(value, key[len(key)-digits:]) && bytes.Equal(value[digits:], fillers[generation])
+	return bytes.HasPrefix(value, key[len(key)-digits:]) && string(value[digits:]) == rest(Number(key), generation)
 }
