@@ -5,9 +5,10 @@ import os
 CORES = len(os.sched_getaffinity(0))
 # Sanitizers need only line numbers, and with these options the compiler takes half the time.
 INSTRUMENTED = "-Doptimization=1 -Ddebug=false -Dc_args=-g1"
+WERROR = "-Dwerror=true"
 BUILDS = {
-    "build": "meson setup -Dwerror=true",
-    "build-sanitize": f"meson setup -Dwerror=true {INSTRUMENTED} -Dsanitize=true -Dfault_points=true",
+    "build": f"meson setup {WERROR}",
+    "build-sanitize": f"meson setup {WERROR} {INSTRUMENTED} -Dsanitize=true -Dfault_points=true",
     "build-threads": f"meson setup {INSTRUMENTED} -Db_sanitize=thread -Dfault_points=true",
     "build-fuzz": f"env CC=clang meson setup {INSTRUMENTED} -Dfuzz=true",
 }

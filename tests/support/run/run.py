@@ -2,6 +2,7 @@
 expensive tests and what has failed or was skipped, and ends with the totals."""
 import argparse
 import collections
+import json
 import os
 import pathlib
 import random
@@ -11,7 +12,7 @@ import time
 
 import changes
 import results
-from parts import ALL, BUILDS, NIGHTLY, PARTS, QUICK
+from parts import ALL, BUILDS, NIGHTLY, PARTS, QUICK, WERROR
 
 EXPENSIVE_TESTS = 20
 
@@ -35,9 +36,18 @@ def run(*command):
     return subprocess.run(command, stdin=subprocess.DEVNULL).returncode == 0
 
 
+def set_up(build):
+    """If deploy/run.sh has created the folder, its warnings are no errors yet."""
+    if not pathlib.Path(build, "build.ninja").exists():
+        return run(*BUILDS[build].split(), build)
+    options = json.loads(pathlib.Path(build, "meson-info/intro-buildoptions.json").read_text())
+    has_werror = any(option["name"] == "werror" and option["value"] for option in options)
+    return has_werror or WERROR not in BUILDS[build] or run("meson", "configure", WERROR, build)
+
+
 def prepare(part):
     return (run("sh", "deploy/packages.sh", "build", *part.packages.split())
-            and (pathlib.Path(part.build, "build.ninja").exists() or run(*BUILDS[part.build].split(), part.build))
+            and set_up(part.build)
             and (not part.targets or run("ninja", "-C", part.build, *part.targets.split())))
 
 

@@ -100,6 +100,12 @@ class Run(Project):
             write(name, "broken(")
             self.assertIn("\n0 passed, 1 failed, 0 skipped\n", self.output(1))
 
+    def test_warnings_are_errors_also_in_the_folder_of_run_sh(self):
+        write("warns.c", "int main(void) { int unused; }")
+        write("meson.build", PROJECT + "add_languages('c')\ntest('c', executable('warns', 'warns.c'), suite: 'unit')")
+        subprocess.run("meson setup build && ninja -C build", shell=True, check=True, capture_output=True)
+        self.assertIn("-Werror", self.output(1))
+
     def test_nightly_part_prints_its_new_seed(self):
         self.define(a="echo skipped: $CONURE_SEED")
         self.assertRegex(self.output(0, "--only long"), r"CONURE_SEED=(?!1\n)(\d+)\n    passed with skips: a: \1\n")
