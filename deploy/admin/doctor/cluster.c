@@ -316,7 +316,7 @@ void check_time(struct doctor *doctor)
     moment_format(now_ms, now);
     moment_format(last.value, dated);
     if (is_known && last.value > now_ms + CLOCK_SKEW_MS_MAX)
-        finding_problem("clocks.md#changes-are-dated-in-the-future",
+        finding_problem("troubleshooting.md#changes-are-dated-in-the-future",
                         "changes are dated %s, but the clock of this machine shows %s" THEN
                         "Correct the clocks. If all of them are right: conure-repl reset-clock",
                         dated, now);

@@ -32,7 +32,6 @@ RELEASED_HEADINGS = (
 RELEASED_ANCHORS = {
     "backup-restore.md": ("point-in-time-recovery",),
     "bootstrap.md": ("how-a-cluster-is-founded", "safeguards-against-a-second-cluster"),
-    "clocks.md": ("changes-are-dated-in-the-future",),
     "clustering.md": ("membership-with-etcdctl", "quorum-loss", "replace-a-node", "replace-only-the-data",
                       "scale-with-a-file"),
     "damage.md": ("members-with-different-data", "repair", "what-needs-an-operator"),
@@ -61,6 +60,7 @@ RELEASED_README_LINKS = """
 MERGED = {
     "api-sizes.md": ("Over HTTP", "Growth", "Options"),
     "backup-formats.md": ("Export and import", "Other sources for a restore", "etcd snapshots"),
+    "clocks.md": ("Changes are dated in the future", "What stays wrong"),
     "etcd-monitoring.md": ("Probes", "Alerts and dashboard"),
     "move-settings.md": ("From files",)}
 

@@ -3,6 +3,7 @@
 
 usage: shell_page.py BUILD [--write]
 """
+import collections
 import difflib
 import re
 import subprocess
@@ -22,7 +23,9 @@ On a terminal, `status` ends with a summary, and `help` fits on one screen; `hel
 {index}
 
 All commands share the [general options](#general-options), [variables](#environment-variables),
-[quoting rules](#quoting) and [exit codes](#exit-codes).
+[quoting rules](#quoting) and [exit codes](#exit-codes). Many take these options:
+
+{common}
 
 {commands}
 
@@ -34,7 +37,8 @@ Options may precede or follow a command. Put `--` before a key or value that loo
 
 ## Environment variables
 
-Options override variables, which override the settings file.
+Options override variables, which override the settings file. Its CA and credentials apply only to its own servers,
+so for another `--server`, such as a load balancer, give them as options.
 
 {variables}
 
@@ -75,24 +79,41 @@ def table(title, pairs):
     return f"| {title} | meaning |\n|---|---|" + "".join(f"\n| `{name}` | {markdown(text)} |" for name, text in pairs)
 
 
-def describe(name, aliases):
-    (usage, meaning), *options = rows(shell("help", name))
+def common_options(helps):
+    """Of each option, the meaning that it has in most commands, if these are at least three."""
+    counts = collections.Counter(option for _, *options in helps.values() for option in options)
+    common = {}
+    for (name, meaning), count in counts.most_common():
+        if count > 2:
+            common.setdefault(name, meaning)
+    return sorted(common.items())
+
+
+def describe(name, help_rows, aliases, common):
+    (usage, meaning), *options = help_rows
     others = " or ".join(f"`{alias}`" for alias in re.findall(rf"(\w+) \({name}\)", aliases))
     text = f"### {name}\n\n`{usage}`: {markdown(meaning)}." + (f" You can also type {others}." if others else "")
-    return text + ("\n\n" + table("option", options) if options else "")
+    if shared := [f"`{option[0].split()[0]}`" for option in options if option in common]:
+        text += f" It takes {', '.join(shared)}."
+    own = [option for option in options if option not in common]
+    return text + ("\n\n" + table("option", own) if own else "")
 
 
 def generate():
     listing, notes = shell("help").split("\n\n")
+    subjects = {subject: [usage.split()[0] for usage, _ in rows(lines)]
+                for subject, lines in re.findall(r"^(\w.*):\n((?:  .*\n?)+)", listing, re.M)}
+    helps = {name: rows(shell("help", name)) for names in subjects.values() for name in names}
+    common = common_options(helps)
     index, sections = ["| subject | commands |\n|---|---|"], []
-    for subject, lines in re.findall(r"^(\w.*):\n((?:  .*\n?)+)", listing, re.M):
-        names = [usage.split()[0] for usage, _ in rows(lines)]
+    for subject, names in subjects.items():
         index.append(f"| {subject} | {', '.join(f'[`{name}`](#{name})' for name in names)} |")
-        sections += [f"## {subject.capitalize()}", *(describe(name, notes) for name in names)]
-    commands = "\n\n".join(sections)
-    general = [row for row in rows(shell("help", "options")) if f"\n| `{row[0]}` |" not in commands]
+        sections += [f"## {subject.capitalize()}", *(describe(name, helps[name], notes, common) for name in names)]
+    of_commands = {option for _, *options in helps.values() for option, _ in options}
+    general = [row for row in rows(shell("help", "options")) if row[0] not in of_commands]
     codes, scripts = " ".join(shell("--help").split("Exit codes:")[1].split()).split(". ", 1)
-    return TEMPLATE.format(index="\n".join(index), commands=commands, options=table("option", general),
+    return TEMPLATE.format(index="\n".join(index), common=table("option", common), commands="\n\n".join(sections),
+                           options=table("option", general),
                            variables=table("variable", rows(shell("help", "variables"))),
                            quoting=markdown(notes.split("\nOptions")[0]), scripts=scripts,
                            codes=table("code", (code.split(" ", 1) for code in codes.split(", "))))

@@ -22,7 +22,7 @@ from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
-MANUAL = pathlib.Path(__file__).parents[3] / "deploy/docs/clocks.md"
+MANUAL = pathlib.Path(__file__).parents[3] / "deploy/docs/troubleshooting.md"
 HOUR_S, DAY_S = 3600, 86400
 YEARS_S = 3650 * DAY_S
 NODES_MAX = 8  # as in support/harness/wall_clock_shared.h
