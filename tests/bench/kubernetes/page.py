@@ -1,4 +1,5 @@
 """Publishes a run: the marked parts of the README, the performance page and RESULTS.md, the chart, and the data."""
+import collections
 import pathlib
 import re
 import statistics
@@ -23,6 +24,10 @@ COLD = (("cold", "ready_s", "from the start until ready, s"),
 QUIET = tuple((phase, name, title) for phase in ("idle", "ten writes a second") for name, title in (
     ("cpu_percent", "CPU, % of a core"), ("wakeups", "wake-ups per second"), ("pss_mib", "memory, MiB"),
     ("daily_gb", "written to disk, GB per day"), ("flushes", "disk flushes per second")))
+PLAIN_WORDS = {"one namespace": "lists", "get": "single reads", "100 gets in a transaction": "many reads at once",
+               "get 500 KB": "reading large values", "compare-and-swap": "compare-and-swap",
+               "put with prev_kv": "single writes", "100 puts in a transaction": "many writes at once",
+               "put 500 KB": "writing large values"}
 PHASES = {"cold": COLD, "quiet": QUIET}
 
 
@@ -75,30 +80,31 @@ def span(values: Iterable[float]) -> str:
     return f"{number(low)} to {number(high)}"
 
 
-def estimate_summary(rows: list[Row]) -> str:
-    reads, writes = (span(estimate.ratio(row) for row in rows if row["workload"].split(";")[0] in names)
-                     for names in (method.READS, method.WRITES))
-    lost, weakest = sum(estimate.ratio(row) < 1 for row in rows), min(rows, key=estimate.ratio)["workload"]
-    return (f"reads {reads}, writes {writes}; if etcd scaled perfectly, {span(map(estimate.ratio_to_perfect, rows))}."
-            + (f" **etcd is ahead in {lost} of {len(rows)} cases,** most at \"{weakest}\"." if lost else ""))
+def weak_workloads(rows: list[Row]) -> str:
+    """Those that lose with most kinds of connections, in plain words."""
+    ratios = collections.defaultdict(list)
+    for row in rows:
+        ratios[row["workload"].split(";")[0]].append(estimate.ratio(row))
+    names = [PLAIN_WORDS[name] for name, each in ratios.items() if statistics.median(each) < 1]
+    listed = " and ".join(filter(None, [", ".join(names[:-1]), *names[-1:]]))
+    return f" **etcd is then probably faster at {listed}.**" if names else ""
 
 
 def summary(run: Run) -> str:
-    """Each line has its weakest ratio. The setup large may have its own run, with another etcd."""
-    def cores(about: Row) -> str:
-        return about["machine"].split(" (")[0]
+    """The setup large may have its own run, with another etcd."""
     about = run["about"]
-    large = about.get("later", {}).get("large", about)
-    against = f", against etcd {large['etcd']}" * (large["etcd"] != about["etcd"])
+    large, estimated = about.get("later", {}).get("large", about), large_tables.estimated_rows(run)
+    against = f" (etcd {large['etcd']})" * (large["etcd"] != about["etcd"])
     cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
+    reads, writes = (span(estimate.ratio(row) for row in estimated if row["workload"].split(";")[0] in names)
+                     for names in (method.READS, method.WRITES))
     return "\n".join([
-        f"Throughput of Kubernetes' requests, as a multiple of etcd {about['etcd']}'s ([method]({PAGE})):\n",
-        f"- {cores(about)}, measured: median {cluster} on three nodes with TLS, {small} on one node; "
-        f"weakest {number(min(map(ratio, rows_of(run, *WARM))))}.",
-        f"- {cores(large)}, measured{against}, also with large requests and a single client: "
-        f"{span(map(ratio, large_tables.measured_rows(run)))}.",
-        f"- {estimate.CORES} cores, estimated from CPU time{against}: "
-        f"{estimate_summary(large_tables.estimated_rows(run))}"])
+        f"Kubernetes' requests per second, as a multiple of etcd {about['etcd']}'s ([method]({PAGE})):\n",
+        f"- **Measured** on {about['machine'].split(' (')[0]}: {cluster} with three nodes and TLS, and {small} with "
+        f"one node, as the median of all workloads. The weakest has "
+        f"{number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))}.",
+        f"- **Estimated** for {estimate.CORES} cores, from CPU time{against}: {writes} for writes, and {reads} for "
+        f"reads.{weak_workloads(estimated)}"])
 
 
 def versions(about: Row) -> str:

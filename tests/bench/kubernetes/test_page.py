@@ -171,7 +171,7 @@ class Writer(unittest.TestCase):
                      "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
                      "| get; 1 connection: requests per second | 5 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
             self.assertIn(text, files[page.TABLES])
-        self.assertRegex(files[page.README], r"etcd 3.5's .*\n\n- 2 cores, .* 3.00 on three .* 2.00 on one .* 0.40\.")
+        self.assertRegex(files[page.README], r"etcd 3.5's .*\n\n- .* 2 cores: 3.00 with three .* 2.00 with .* 0.40\.")
         self.assertEqual(json.loads(files[page.DATA])["rows"], self.made_up["rows"])
         page.publish(self.made_up, self.root)
         self.assertEqual(self.files(), files)
@@ -190,12 +190,13 @@ class Writer(unittest.TestCase):
             self.assertIn(line, lines)
 
     def test_summary_names_the_losses_on_large_machines(self):
-        self.assertEqual(page.summary(self.made_up).splitlines()[-2:], [
-            "- 2 cores, measured, also with large requests and a single client: 0.50 to 4.00.",
-            "- 8 cores, estimated from CPU time: reads 0.75 to 1.50, writes 3.00 to 3.00; if etcd scaled perfectly, "
-            '0.50 to 1.50. **etcd is ahead in 2 of 8 cases,** most at "get; 8 connections, TLS".'])
-        self.made_up["about"]["later"] = {"large": self.made_up["about"] | {"etcd": "3.6", "machine": "4 cores"}}
-        self.assertRegex(page.summary(self.made_up), "4 cores, measured, against etcd 3.6.*\n.*time, against etcd 3.6")
+        self.assertEqual(page.summary(self.made_up).splitlines()[-1], "- **Estimated** for 8 cores, from CPU time: "
+                         "3.00 to 3.00 for writes, and 0.75 to 1.50 for reads.")
+        for name in "get", "one namespace", "get 500 KB":
+            self.made_up["rows"].append(estimated(f"{name}; 2", [(20, {"etcdd": 20})], [(80, {"writer": 15})]))
+        self.made_up["about"]["later"] = {"large": self.made_up["about"] | {"etcd": "3.6"}}
+        self.assertRegex(page.summary(self.made_up), r"time \(etcd 3.6\): .* \*\*etcd is then probably faster at "
+                         r"single reads, lists and reading large values.\*\*$")
 
     def test_chart_shows_a_loss(self):
         *_, panel = xml.etree.ElementTree.fromstring(page.render(self.made_up, self.root)[page.CHART])
