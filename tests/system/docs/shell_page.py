@@ -37,8 +37,8 @@ Options may precede or follow a command. Put `--` before a key or value that loo
 
 ## Environment variables
 
-Options override variables, which override the settings file. Its CA and credentials apply only to its own servers,
-so for another `--server`, such as a load balancer, give them as options.
+Options override variables, which override the settings file. The file's CA and token apply only to the servers that
+it lists, so for another `--server`, such as a load balancer, give them as options.
 
 {variables}
 
@@ -95,7 +95,7 @@ def describe(name, help_rows, aliases, common):
     text = f"### {name}\n\n`{usage}`: {markdown(meaning)}." + (f" You can also type {others}." if others else "")
     if shared := [f"`{option[0].split()[0]}`" for option in options if option in common]:
         text += f" It takes {', '.join(shared)}."
-    own = [option for option in options if option not in common]
+    own = [option for option in options if option not in common and not option[1].startswith("has no effect")]
     return text + ("\n\n" + table("option", own) if own else "")
 
 
