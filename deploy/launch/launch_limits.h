@@ -23,6 +23,9 @@
  * daemons are ready, so that clients get an answer. Shorter starts are not noticed by them. */
 #define LAUNCH_ANSWER_MS 3000u
 
+/* A node that stops gives its front ends so long to accept the waiting connections of a port. */
+#define LAUNCH_SHUT_MS_MAX 100u
+
 /* A node that cannot catch up for this long is reported as ready anyway (node.h). This is enough
  * to connect to the other members, and for an election with the default timeout. A longer one is not
  * waited for, because the first node of a stopped cluster always takes this time. */

@@ -16,6 +16,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -82,6 +83,16 @@ static void stop_next(struct node *node)
         loop_stop(node->loop, node->exit_code);
 }
 
+/* Connections that no front end has accepted yet are reset, so this waits a moment until there are none. */
+static void shut_when_empty(int listen_fd)
+{
+    struct pollfd waiting = {.fd = listen_fd, .events = POLLIN};
+    for (unsigned ms = 0;
+         ms < LAUNCH_SHUT_MS_MAX && poll(&waiting, 1, 0) > 0 && waiting.revents == POLLIN; ms++)
+        (void)poll(NULL, 0, 1);
+    listen_shut(listen_fd);
+}
+
 /* New clients are then refused, instead of reset after their request, even if a front end is slow to close
  * its copy. But systemd keeps the sockets, and their waiting clients, for the next start. */
 static void close_sockets(const struct node *node)
@@ -92,7 +103,7 @@ static void close_sockets(const struct node *node)
         if (!kind_is_front(kind))
             continue;
         if (!getenv("NOTIFY_SOCKET"))
-            listen_shut(kind->listen_fd);
+            shut_when_empty(kind->listen_fd);
         (void)close(kind->listen_fd);
     }
 }
