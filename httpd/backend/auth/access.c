@@ -177,6 +177,13 @@ bool access_awaits_token(const struct front *front)
     return front->config->initial_token_file[0] && !has_tokens(front->access);
 }
 
+bool access_is_expected(const struct front *front)
+{
+    enum outage_action action = outage_action(front, OUTAGE_LOCAL_READ);
+    return action == OUTAGE_WAIT ||
+           (action == OUTAGE_PROCEED && !front->access->version && !front->access->is_outdated);
+}
+
 uint64_t access_version(const struct front *front)
 {
     return front->access->version;
@@ -641,7 +648,7 @@ static int check_tokens_are_known(const struct request *request, struct problem 
     problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                 "storaged %s, so this node does not know who may use it",
                 access->is_outdated ? "cannot read the tokens or users" : "is not available");
-    problem->is_undecided = outage_action(request->front, OUTAGE_LOCAL_READ) == OUTAGE_WAIT;
+    problem->is_undecided = access_is_expected(request->front);
     return HTTP_SERVICE_UNAVAILABLE;
 }
 

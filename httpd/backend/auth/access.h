@@ -38,6 +38,8 @@ int access_on_users(struct access *access, struct wire_reader *body);
 /* Whether storaged has failed to send the tokens or users, and has not sent them since. It may have newer
  * data, so only run/admin.sock has rights, and other clients get 503. A lost connection does not count. */
 bool access_is_outdated(const struct front *front);
+/* Whether storaged is about to send the first tokens, or restarts. */
+bool access_is_expected(const struct front *front);
 /* Only etcdd has the records. */
 const struct accounts *access_accounts(const struct front *front);
 /* Whether there are tokens, etcd's auth is enabled, or initial_token_file is set. */

@@ -63,7 +63,8 @@ void refresh_at_turn_end(struct refresh *refresh)
     struct front *front = refresh->front;
     front->is_refreshing = refresh->is_in_round || !TAILQ_EMPTY(&refresh->waiting);
     if (!front->is_refreshing || refresh->is_in_round ||
-        outage_action(front, OUTAGE_READ) == OUTAGE_WAIT)
+        outage_action(front, OUTAGE_READ) == OUTAGE_WAIT ||
+        (!access_version(front) && access_is_expected(front)))
         return;
     if (loop_now_ms(front->loop) < refresh->next_round_ms) {
         loop_again_at(front->loop, &refresh->timer, refresh->next_round_ms);

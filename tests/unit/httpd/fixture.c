@@ -356,7 +356,7 @@ static void storaged_request(void *context, struct bus_request *request)
         fixture->is_asked_for_tokens = true;
         if (fixture->refuses_tokens)
             bus_refuse(&request->route, PROTO_STATUS_DAMAGED, "no");
-        else if (known_version != wire_load_u64(fixture->tokens.bytes))
+        else if (!fixture->holds_tokens && known_version != wire_load_u64(fixture->tokens.bytes))
             answer_tokens(fixture);
         return;
     }

@@ -67,6 +67,7 @@ struct fixture {
     struct bus_route tokens_route;
     bool is_asked_for_tokens;
     bool refuses_tokens;
+    bool holds_tokens; /* it does not answer */
 
     /* Both daemons answer the rounds of backend/auth/refresh.h, which are not counted as `calls`. */
     unsigned refreshes;

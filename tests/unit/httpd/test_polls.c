@@ -59,6 +59,24 @@ START_TEST(test_refused_tokens_admit_nobody_and_are_asked_for_after_a_pause)
 }
 END_TEST
 
+/* A new front end serves after HTTPD_HOLD_MS_MAX, perhaps just when storaged has restarted. */
+START_TEST(test_a_request_waits_for_the_first_tokens)
+{
+    char text[2048] = "";
+    fixture_start(&fixture, FOLLOWER_REDIRECT);
+    fixture.holds_tokens = true;
+    UNTIL(fixture.is_asked_for_tokens);
+    int fd = fixture_begin(&fixture, "GET /tokens HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    UNTIL(fixture.front.is_refreshing || recv(fd, text, 1, MSG_PEEK) >= 0);
+    fixture.holds_tokens = false;
+    bus_reply(&fixture.tokens_route, PROTO_TOKENS_OK, &fixture.tokens);
+    UNTIL(recv(fd, text, sizeof(text) - 1, 0) >= 0);
+    ck_assert_msg(strstr(text, "HTTP/1.1 200") == text, "%s", text);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
 static void keep_read(struct fixture *called, struct bus_request *request)
 {
     (void)called;
@@ -117,6 +135,7 @@ START_TEST(test_news_that_cannot_be_decoded_renew_the_connection)
 END_TEST
 
 UNIT_MAIN("polls", test_refused_tokens_admit_nobody_and_are_asked_for_after_a_pause,
+          test_a_request_waits_for_the_first_tokens,
           test_a_read_in_flight_gets_no_data_that_is_newer_than_the_tokens,
           test_refused_availability_is_asked_for_again,
           test_news_that_cannot_be_decoded_renew_the_connection)
