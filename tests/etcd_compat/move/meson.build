@@ -6,7 +6,7 @@ test('move_checks', find_program('checks.py'), suite: ['integration', 'move'], t
 test('move_owners', find_program('owners.py'), suite: ['integration', 'move'], timeout: 300, priority: 50, depends: binaries,
   args: [meson.project_build_root()])
 test('move_standbys', find_program('standbys.py'), suite: ['integration', 'move'], timeout: 300, priority: 50, depends: binaries,
-  args: [meson.project_build_root(), 'Refusals', 'BeforeTheStop', 'AfterTheStop', 'OneCopy'], priority: 50)
+  args: [meson.project_build_root(), 'Refusals', 'BeforeTheStop', 'AfterTheStop', 'OneCopy'])
 test('move_limits', find_program('standbys.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
   args: [meson.project_build_root(), 'Slow'])
 test('odd_inputs', find_program('odd_inputs.py'), suite: ['integration', 'move'], timeout: 300, priority: 50, depends: binaries,
