@@ -101,7 +101,7 @@ def summary(run: Run) -> str:
     return "\n".join([
         f"Kubernetes' requests per second, as a multiple of etcd {about['etcd']}'s ([method]({PAGE})):\n",
         f"- **Measured** on {about['machine'].split(' (')[0]}: {cluster} with three nodes and TLS, and {small} with "
-        f"one node, as the median of all workloads. The weakest has "
+        f"one node, as the median of their workloads. The weakest of all, including large requests, has "
         f"{number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))}.",
         f"- **Estimated** for {estimate.CORES} cores, from CPU time{against}: {writes} for writes, and {reads} for "
         f"reads.{weak_workloads(estimated)}"])
