@@ -366,8 +366,10 @@ class Cancelled(Calls):
 
 class Outages(Calls):
     def test_the_write_times_out(self):
-        with self.no_quorum():
+        """With this election timeout, that takes so long that the launchers would replace a frozen raftd."""
+        with frozen(*(node.pid("launch") for node in self.followers)), self.no_quorum():
             self.assertEqual(self.lock().exception().code(), grpc.StatusCode.UNAVAILABLE)
+        self.cluster.wait_until_healthy()
         wait_for("the key is gone", lambda: not self.stored())
 
     def test_raftd_is_restarted(self):
