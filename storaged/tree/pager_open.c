@@ -92,15 +92,17 @@ static const uint8_t *pager_read_freemap(struct pager *pager, const struct meta 
 }
 
 /* Pages that the previous meta page reaches must not be overwritten while it may still be needed.
- * If its bitmap is damaged, this applies to all pages. */
+ * If its bitmap is damaged, this applies to all pages, and also if it has none, as in a file's first
+ * commit. */
 static void pager_load_reusable(struct pager *pager, const struct meta *newest,
                                 const struct meta *previous, const uint8_t *bits, size_t bytes)
 {
     const uint8_t *old_bits = NULL;
     size_t old_bytes = 0;
     uint8_t *all_in_use = NULL;
-    if (previous->transaction && previous->free_map.number) {
-        old_bits = pager_read_freemap(pager, previous, &old_bytes);
+    if (previous->transaction) {
+        if (previous->free_map.number)
+            old_bits = pager_read_freemap(pager, previous, &old_bytes);
         if (!old_bits) {
             old_bytes = freemap_bytes(newest->pages);
             old_bits = all_in_use = memory_new_zeroed(1, old_bytes);

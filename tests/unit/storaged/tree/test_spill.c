@@ -5,7 +5,9 @@
 #include "proto/commands/envelope.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
+#include "storaged/tree/bulk.h"
 #include "storaged/tree/cursor.h"
+#include "storaged/tree/record.h"
 
 #include <errno.h>
 #include <sys/param.h>
@@ -152,6 +154,61 @@ START_TEST(test_spill_beside_a_view_and_an_open_checkpoint)
 }
 END_TEST
 
+static struct tree_record record_of_number(uint32_t number)
+{
+    static uint8_t key[4];
+    wire_store_u32(key, __builtin_bswap32(number));
+    fill_value(value, value_bytes_of(number), number);
+    return record_of((struct bytes){key, sizeof(key)}, 1,
+                     (struct bytes){value, value_bytes_of(number)});
+}
+
+/* As a snapshot or a restore does it. */
+static void build_file(uint32_t keys)
+{
+    struct bulk *bulk;
+    struct error error = {""};
+    ck_assert_int_eq(bulk_begin(&bulk, TREE_FILE, BULK_NEW, BULK_PLAIN_RUNS, &error), 0);
+    for (uint32_t i = 0; i < keys; i++)
+        ck_assert_int_eq(bulk_add(bulk, record_of_number(i)), 0);
+    ck_assert_int_eq(bulk_finish(bulk, &(struct bulk_end){1, .applied_term = 1}, &error), 0);
+}
+
+static void open_and_put(uint32_t keys)
+{
+    store = open_store();
+    for (uint32_t i = 0; i < keys; i++) {
+        struct tree_record record = record_of_number(i);
+        (void)put(store, record.key.bytes, record.key.length, value, record.value.length);
+    }
+}
+
+/* A file's first commit has no free map. The process is killed before it has synced the meta page of
+ * the second one, which a power failure then loses. */
+START_TEST(test_spill_after_a_crash_changes_no_page_of_the_first_commit)
+{
+    for (uint32_t keys = 0; keys <= 100; keys += 100) {
+        size_t length;
+        enter_folder();
+        if (keys)
+            build_file(keys);
+        store_close(open_store());
+        uint8_t *synced = read_file(&length);
+        open_and_put(100);
+        checkpoint(store);
+        store_close(store);
+        open_and_put(200);
+        ck_assert(pager_spill(store_pager(store)));
+        uint8_t *now = read_file(&length);
+        memcpy(now, synced, PAGE_METAS * (size_t)PAGE_BYTES);
+        write_file(now, length);
+        free(now);
+        free(synced);
+        end(keys);
+    }
+}
+END_TEST
+
 static long fail_write(int fd, const struct iovec *parts, int parts_count, uint64_t offset)
 {
     static unsigned calls;
@@ -190,5 +247,6 @@ END_TEST
 
 UNIT_MAIN("spill", test_spill_bounds_the_changed_pages, test_spill_changes_no_commit,
           test_spill_beside_a_view_and_an_open_checkpoint,
+          test_spill_after_a_crash_changes_no_page_of_the_first_commit,
           test_spill_on_a_full_disk_keeps_the_pages,
           test_spill_on_a_failing_disk_fails_the_checkpoint)
