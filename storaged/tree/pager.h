@@ -168,9 +168,10 @@ uint64_t pager_unspilled_bytes(const struct pager *pager); /* of the dirty ones 
  * except for transaction, pages, free map and store id. No transaction may be frozen. */
 void pager_freeze(struct pager *pager, struct meta *meta);
 /* Writes the frozen transaction: pages, sync, meta page, sync. The meta page must never be on disk
- * before the pages it refers to. The first call begins by making the commit durable that the file
- * had when it was opened. Returns 0 or a negative errno. After -ENOSPC, this may be called again;
- * after any other error, the process must exit (invariant 7). Runs in any thread. */
+ * before the pages it refers to. The first call of this or of pager_spill begins by making the
+ * commit durable that the file had when it was opened. Returns 0 or a negative errno. After -ENOSPC,
+ * this may be called again; after any other error, the process must exit (invariant 7). Runs in any
+ * thread. */
 int pager_write(struct pager *pager);
 /* After pager_write returned 0: releases the frozen frames and makes freed pages reusable, about
  * `pages` per call, so that the event loop is not blocked for long. Returns true after the last

@@ -220,14 +220,37 @@ int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve)
     return file_lacks_space(code) && has_space ? 0 : code;
 }
 
-/* A wait for the disk could take the error of a write away from the sync of the frozen transaction. */
+/* If the process before ended without a successful sync, its last meta page may exist only in the
+ * memory of the kernel, which does not write it any more if the sync has failed. The disk then has
+ * the two meta pages before it, and the first commit replaces one and reuses pages of the other.
+ * So the last one is written again before any page, by the thread that comes first. It is not read
+ * from the map, because the kernel may have forgotten it by now. */
+static int pager_write_found_meta(struct pager *pager)
+{
+    int code = 0;
+    pthread_mutex_lock(&pager->found_mutex);
+    if (!pager->is_found_durable) {
+        code = file_write_at("tree.found.write", pager->fd, pager->metas[pager->last_meta],
+                             PAGE_BYTES, (uint64_t)pager->last_meta * PAGE_BYTES);
+        if (!code)
+            code = file_code_of_sync(file_sync("tree.found.sync", pager->fd));
+        pager->is_found_durable = !code;
+    }
+    pthread_mutex_unlock(&pager->found_mutex);
+    return code;
+}
+
+/* It does not wait for its pages, because that could take the error of a write away from the sync of
+ * the frozen transaction. */
 bool pager_spill(struct pager *pager)
 {
     size_t kept = pager->made.count - MIN(pager->made.count, SPILLED_FRAMES);
     struct frame_list last = {pager->made.frames + kept, .count = pager->made.count - kept};
     if (pager_reserve(pager, 0, false) || pager->freemap.pages > pager->file_pages)
         return false;
-    int code = pager_write_pages(pager, &last, false);
+    int code = pager_write_found_meta(pager);
+    if (!code)
+        code = pager_write_pages(pager, &last, false);
     if (code) {
         pager->spill_code = file_lacks_space(code) ? pager->spill_code : code;
         for (size_t i = 0; i < last.count; i++) /* they have been sorted */
@@ -271,20 +294,6 @@ static int pager_truncate(struct pager *pager)
             frozen->file_pages = pages;
     }
     return code;
-}
-
-/* If the process before ended without a successful sync, its last meta page may exist only in the
- * memory of the kernel, which does not write it any more if the sync has failed. The disk then has
- * only the other meta page, which the first commit replaces. So the last one is written again
- * before. It is not read from the map, because the kernel may have forgotten it by now. */
-static int pager_write_found_meta(struct pager *pager)
-{
-    uint64_t number = pager->committed % PAGE_METAS;
-    if (pager->committed_build)
-        return 0;
-    int code = file_write_at("tree.found.write", pager->fd, pager->metas[number], PAGE_BYTES,
-                             number * PAGE_BYTES);
-    return code ? code : file_code_of_sync(file_sync("tree.found.sync", pager->fd));
 }
 
 int pager_write(struct pager *pager)

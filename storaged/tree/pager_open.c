@@ -253,6 +253,7 @@ int pager_open(struct pager **ret_pager, const char *path, bool read_only, struc
     uint64_t bytes = 0;
     snprintf(pager->path, sizeof(pager->path), "%s", path);
     pager->read_only = read_only;
+    pthread_mutex_init(&pager->found_mutex, NULL);
     int flags = read_only ? O_RDONLY : O_RDWR;
     code = file_open("tree.open", path, flags, 0, &pager->fd);
     bool empty = !code && !file_size(pager->fd, &bytes) && bytes == 0;

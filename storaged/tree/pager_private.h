@@ -11,6 +11,8 @@
 #include "storaged/tree/pager.h"
 #include "storaged/tree/view.h"
 
+#include <pthread.h>
+
 #define PAGER_HUGE_PAGES 512u     /* our pages in a huge page of the kernel */
 #define PAGER_GROW_PAGES_MIN 256u /* the file grows by an eighth, but by at least this */
 #define PAGER_GROW_PAGES_MAX 16384u
@@ -80,8 +82,10 @@ struct pager {
     bool has_huge_pages;    /* the map */
     uint64_t disk_reads;    /* of this process, before the file was large enough for huge pages */
     uint64_t transaction;
-    /* The meta pages as they were found or written, and which has the last commit. After pager_open,
-     * only the thread of pager_write uses them. */
+    pthread_mutex_t found_mutex;
+    bool is_found_durable; /* the commit that the file had when it was opened */
+    /* The meta pages as they were found or written, and which has the last commit. Once the found
+     * commit is durable, only the thread of pager_write uses them. */
     uint8_t metas[PAGE_METAS][PAGE_BYTES];
     unsigned last_meta;
     bool has_unknown_meta; /* its write has failed, so the disk may have any content */

@@ -302,18 +302,24 @@ static void check_nothing_is_written(void)
     ck_assert_uint_eq(store_applied_index(store), index);
 }
 
-/* The page goes bad after the start, and is good again after the command. */
+/* The page goes bad after the start, and is good again after the command. A second flip would not
+ * ensure that, because pager_spill writes the newest meta page again. */
 static uint64_t try_command(const struct buffer *command, const uint64_t *page)
 {
     struct command_result result;
+    uint8_t good[PAGE_BYTES];
+    int fd = open(TREE_FILE, O_RDWR);
     reopen();
-    if (page)
+    if (page) {
+        ck_assert_int_eq(pread(fd, good, PAGE_BYTES, (off_t)(*page * PAGE_BYTES)), PAGE_BYTES);
         flip_bit(store, *page);
+    }
     struct pager_task task = pager_begin_task(store->pager);
     int code = apply_bytes(command, &result);
     ck_assert_int_eq(code, pager_end_task(task, 0)); /* also if its guess would have been right */
     if (page)
-        flip_bit(store, *page);
+        ck_assert_int_eq(pwrite(fd, good, PAGE_BYTES, (off_t)(*page * PAGE_BYTES)), PAGE_BYTES);
+    close(fd);
     uint64_t digest = code ? FAILED : digest_of(result);
     if (code)
         check_nothing_is_written();

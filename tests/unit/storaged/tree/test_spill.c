@@ -183,9 +183,8 @@ static void open_and_put(uint32_t keys)
     }
 }
 
-/* A file's first commit has no free map. The process is killed before it has synced the meta page of
- * the second one, which a power failure then loses. */
-START_TEST(test_spill_after_a_crash_changes_no_page_of_the_first_commit)
+/* A file's first commit has no free map, and is needed if the meta page of the second one is lost. */
+START_TEST(test_spill_after_a_restart_changes_no_page_of_the_first_commit)
 {
     for (uint32_t keys = 0; keys <= 100; keys += 100) {
         size_t length;
@@ -245,8 +244,42 @@ START_TEST(test_spill_on_a_failing_disk_fails_the_checkpoint)
 }
 END_TEST
 
+static int fail_sync(int fd)
+{
+    (void)fd;
+    return -EIO;
+}
+
+/* Until then, the disk may have two older meta pages, whose pages count as free. */
+START_TEST(test_spill_writes_nothing_before_the_found_commit_is_durable)
+{
+    size_t length;
+    struct file_layer layer = file_layer_system;
+    layer.sync = fail_sync;
+    enter_folder();
+    for (unsigned i = 0; i < 4; i++) {
+        open_and_put(100);
+        checkpoint(store);
+        store_close(store);
+    }
+    open_and_put(100);
+    uint8_t *before = read_file(&length);
+    file_layer = &layer;
+    ck_assert(!pager_spill(store_pager(store)));
+    file_layer = &file_layer_system;
+    uint8_t *after = read_file(&(size_t){0});
+    ck_assert_int_eq(memcmp(before, after, length), 0);
+    free(before);
+    free(after);
+    ck_assert(store_checkpoint_begin(store));
+    ck_assert_int_eq(store_checkpoint_write(store), -EIO);
+    end(100);
+}
+END_TEST
+
 UNIT_MAIN("spill", test_spill_bounds_the_changed_pages, test_spill_changes_no_commit,
           test_spill_beside_a_view_and_an_open_checkpoint,
-          test_spill_after_a_crash_changes_no_page_of_the_first_commit,
+          test_spill_after_a_restart_changes_no_page_of_the_first_commit,
           test_spill_on_a_full_disk_keeps_the_pages,
-          test_spill_on_a_failing_disk_fails_the_checkpoint)
+          test_spill_on_a_failing_disk_fails_the_checkpoint,
+          test_spill_writes_nothing_before_the_found_commit_is_durable)
