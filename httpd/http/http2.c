@@ -147,12 +147,6 @@ static void confirm_ping(struct http2 *http2)
     http2->sampled_bytes = 0;
 }
 
-static void confirm_ping_if_sampled(struct http2 *http2)
-{
-    if (http2->sampled_bytes >= HTTPD_PING_BYTES && loop_timer_is_set(&http2->ping_timer))
-        confirm_ping(http2);
-}
-
 static void on_ping_timer(void *context)
 {
     struct http2 *http2 = context;
@@ -162,7 +156,8 @@ static void on_ping_timer(void *context)
 }
 
 /* Clients of gRPC measure how many bytes arrive until a ping is confirmed, and then send the next
- * one. With short responses, late confirmations save most pings. */
+ * one. With short responses, late confirmations save most pings. After a long one, the confirmation
+ * waits for more DATA, because the client may be opening a stream now (HTTPD_PING_BYTES). */
 static void on_ping(struct http2 *http2, const uint8_t opaque_data[8])
 {
     struct loop *loop = http2->connection->server->loop;
@@ -171,7 +166,6 @@ static void on_ping(struct http2 *http2, const uint8_t opaque_data[8])
     memcpy(http2->ping, opaque_data, sizeof(http2->ping));
     loop_timer_set(loop, &http2->ping_timer, loop_now_ms(loop) + HTTPD_PING_DELAY_MS, on_ping_timer,
                    http2);
-    confirm_ping_if_sampled(http2);
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *context)
@@ -241,7 +235,8 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
     struct http2 *http2 = context;
     (void)session, (void)frame;
     http2->sampled_bytes += length;
-    confirm_ping_if_sampled(http2);
+    if (http2->sampled_bytes >= HTTPD_PING_BYTES && loop_timer_is_set(&http2->ping_timer))
+        confirm_ping(http2);
     output_copy(&output, (struct bytes){head, FRAME_HEAD_BYTES});
     output_borrow(&output, exchange_take(source->ptr, length));
     return output.bytes < HTTPD_OUTPUT_BYTES_SOFT ? 0 : NGHTTP2_ERR_PAUSE;

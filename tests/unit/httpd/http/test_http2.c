@@ -366,6 +366,28 @@ START_TEST(test_http2_long_answer_confirms_ping_early)
 }
 END_TEST
 
+/* Between two responses, the client may be opening a stream. */
+START_TEST(test_http2_ping_after_a_long_answer_waits_for_the_next_one)
+{
+    struct http2_call call;
+    begin(0);
+    http2_call_begin(&call, &client, "GET", "/test/big", NULL, NULL);
+    HTTP2_WAIT_FOR(&client, call.has_ended);
+    http2_call_free(&call);
+    struct http2 *http2 = connection_of_client();
+    struct loop_timer *timer = &http2->ping_timer;
+    static const uint8_t ping[8] = {1};
+    ck_assert_int_eq(nghttp2_submit_ping(client.session, 0, ping), 0);
+    HTTP2_WAIT_FOR(&client, !memcmp(http2->ping, ping, sizeof(ping)));
+    ck_assert(loop_timer_is_set(timer));
+    loop_timer_set(fixture.front.loop, timer, UINT64_MAX, timer->fn, timer->context);
+    http2_call_begin(&call, &client, "GET", "/livez", NULL, NULL);
+    HTTP2_WAIT_FOR(&client, client.pongs == 1);
+    http2_call_free(&call);
+    end();
+}
+END_TEST
+
 START_TEST(test_http2_drain_answers_what_has_arrived)
 {
     struct http2_call held_call;
@@ -677,7 +699,9 @@ UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers
           test_http2_client_waits_for_a_route_that_takes_nothing,
           test_http2_ten_thousand_streams_on_one_connection,
           test_http2_reset_or_lost_connection_ends_requests, test_http2_pings_of_both_sides,
-          test_http2_long_answer_confirms_ping_early, test_http2_drain_answers_what_has_arrived,
+          test_http2_long_answer_confirms_ping_early,
+          test_http2_ping_after_a_long_answer_waits_for_the_next_one,
+          test_http2_drain_answers_what_has_arrived,
           test_http2_answer_does_not_shorten_the_time_between_goaways,
           test_http2_idle_connection_gives_its_place_to_another_one,
           test_http2_server_confirms_a_part_of_a_request_of_http_1_1,
