@@ -160,7 +160,8 @@ uint64_t pager_dirty_bytes(const struct pager *pager);
 uint64_t pager_frozen_bytes(const struct pager *pager);
 /* For a change that exceeds the memory: writes the pages that were made last to their places in the
  * file, which no meta page reaches, and releases their frames. They still count as dirty, and the
- * commit syncs them. Returns false if they stay in memory, for example because the disk is full. */
+ * commit syncs them. The first call after pager_open may wait for one sync. Returns false if the
+ * pages stay in memory, for example because the disk is full. */
 bool pager_spill(struct pager *pager);
 uint64_t pager_unspilled_bytes(const struct pager *pager); /* of the dirty ones */
 

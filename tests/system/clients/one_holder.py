@@ -366,7 +366,7 @@ class Cancelled(Calls):
 
 class Outages(Calls):
     def test_the_write_times_out(self):
-        """With this election timeout, that takes so long that the launchers would replace a frozen raftd."""
+        """The launchers are frozen, too. Otherwise they would restart raftd before the write has timed out."""
         with frozen(*(node.pid("launch") for node in self.followers)), self.no_quorum():
             self.assertEqual(self.lock().exception().code(), grpc.StatusCode.UNAVAILABLE)
         self.cluster.wait_until_healthy()
