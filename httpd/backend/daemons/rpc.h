@@ -63,8 +63,8 @@ void rpc_call_for(struct request *request, struct rpc_options options);
 void rpc_cancel(struct rpc *rpc);
 /* Ends the call now, as if its time were over. */
 void rpc_expire(struct rpc *rpc);
-/* Whether a call of this type would be sent at once. Otherwise callers that combine requests in
- * one message collect more of them. */
+/* Whether a call of this type can be sent now, although one that waits already would be first. Otherwise
+ * callers that combine requests in one message collect more of them. */
 bool rpc_is_possible(const struct front *front, uint16_t type);
 
 struct rpcs *rpcs_new(void);

@@ -46,9 +46,11 @@ struct reads {
     struct read_queue confirmed, local;
     struct read_queue again; /* only these wait for storaged's disk */
     struct buffer message;
+    /* One round at a time, because they share `ahead_reply`. The limit of rpc.c is not enough: a call
+     * that waits to be sent to the next raftd is not in flight. */
+    bool has_round;
     struct buffer ahead_reply; /* the body of a reply to READ, kept until READ_INDEX has returned */
 };
-_Static_assert(HTTPD_READ_INDEX_CALLS_MAX == 1, "struct reads keeps one reply");
 
 /* A READ_INDEX in flight. */
 struct read_round {
@@ -192,6 +194,10 @@ static void batch_confirm(struct read_batch *batch, uint64_t index)
     }
     struct buffer *reply = &batch->reads->ahead_reply;
     struct wire_reader body = wire_reader_of(reply->bytes, reply->length);
+    /* A READ without a reply may have been lost in an outage that is over by now. */
+    for (unsigned i = 0; !reply->length && i < batch->count; i++)
+        if (batch->slots[i])
+            read_at_index(batch->slots[i], batch->queue);
     batch_end(batch, reply->length ? &body : NULL);
     buffer_clear(reply, KEPT_BYTES_MAX);
 }
@@ -238,6 +244,7 @@ static void on_read_index(void *context, unsigned status, struct wire_reader *bo
     static struct read_index_reply reply;
     struct read_round *round = context;
     struct reads *reads = round->reads;
+    reads->has_round = false;
     if (status || read_index_ok_decode(body, &reply)) {
         reply.status = PROTO_STATUS_UNAVAILABLE;
         reply.hint = (struct leader_hint){0};
@@ -335,6 +342,7 @@ static void reads_send_round(struct reads *reads)
     round->reads = reads;
     round->on_index = reads->on_index;
     reads->on_index = NULL;
+    reads->has_round = true;
     TAILQ_INIT(&round->requests);
     rpc_call(reads->front,
              &(struct rpc_options){.type = PROTO_READ_INDEX,
@@ -372,7 +380,7 @@ static void leave_lost_upstreams(struct reads *reads)
 void reads_at_turn_end(struct reads *reads)
 {
     leave_lost_upstreams(reads);
-    if ((!TAILQ_EMPTY(&reads->new) || reads->on_index) &&
+    if ((!TAILQ_EMPTY(&reads->new) || reads->on_index) && !reads->has_round &&
         rpc_is_possible(reads->front, PROTO_READ_INDEX) && !gather_must_wait(reads->front->gather))
         reads_send_round(reads);
     reads_send_queue(reads, &reads->confirmed);

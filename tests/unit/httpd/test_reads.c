@@ -2,9 +2,11 @@
  * their request waits. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "tests/support/lib/timing.h"
 #include "tests/unit/unit.h"
 
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/upstreams.h"
 #include "httpd/http/limits.h"
 #include "proto/reads/read.h"
 
@@ -23,13 +25,14 @@ static unsigned reads_count, keys_count;
 static bool holds;    /* storaged does not answer yet */
 static bool is_large; /* the value */
 static struct bus_route held;
+static char initial; /* of the first key */
 
-/* Answers as storaged: the value of every key is the applied index. */
+/* Answers as storaged: the value of every key is `initial` and the applied index. */
 static void answer_read(const struct bus_route *route)
 {
     struct buffer reply = {0};
     char value[24];
-    int length = snprintf(value, sizeof(value), "at %llu", (unsigned long long)applied);
+    int length = snprintf(value, sizeof(value), "%ct %llu", initial, (unsigned long long)applied);
     struct read_record record = {.status = PROTO_STATUS_OK,
                                  .revision = 1,
                                  .value = (const uint8_t *)value,
@@ -50,6 +53,7 @@ static void on_storaged(struct fixture *context, struct bus_request *request)
 {
     struct message_list list;
     struct read_head head;
+    struct read_key key;
     (void)context;
     if (request->type != PROTO_READ)
         return;
@@ -57,6 +61,8 @@ static void on_storaged(struct fixture *context, struct bus_request *request)
     index_min_last = head.index_min;
     reads_count++;
     keys_count = list.left;
+    ck_assert(read_next(&list, &key));
+    initial = (char)key.key[0];
     if (index_min_last > applied)
         applied = index_min_last; /* storaged waits until then */
     held = request->route;
@@ -179,6 +185,38 @@ START_TEST(test_reads_ahead_wait_for_both_answers_in_either_order)
     fixture_turn(&fixture, 20); /* READ_INDEX_OK has arrived */
     answer_read(&held);
     expect_on(fd, "at 6");
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* The first read loses its READ with storaged, and its READ_INDEX is sent to the next raftd. The
+ * second one arrives in between. */
+START_TEST(test_reads_ahead_get_their_own_values_after_restarts)
+{
+    open_fixture(5);
+    expect("at 5");
+    holds = fixture.silent = true;
+    unsigned reads = reads_count;
+    int first = fixture_send(&fixture, "GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    WAIT_UNTIL(reads_count > reads, fixture_turn(&fixture, 1));
+    uint64_t connections = fixture.front.upstreams[UPSTREAM_STORAGED].connections;
+    fixture_replace_storaged(&fixture);
+    holds = false;
+    WAIT_UNTIL(fixture.front.upstreams[UPSTREAM_STORAGED].connections > connections,
+               fixture_turn(&fixture, 1));
+    fixture_end_raftd(&fixture);
+    WAIT_UNTIL(!upstream_is_connected(&fixture.front, UPSTREAM_RAFTD), fixture_turn(&fixture, 1));
+    int second = fixture_begin(&fixture, "GET /kv/b HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    fixture_turn(&fixture, 20);
+    unsigned calls = fixture.calls;
+    fixture_start_raftd(&fixture);
+    WAIT_UNTIL(fixture.calls > calls, fixture_turn(&fixture, 1));
+    fixture_turn(&fixture, 20); /* whatever was read ahead has arrived */
+    fixture_answer_read_index(&fixture);
+    expect_on(first, "at 5");
+    WAIT_UNTIL(fixture.calls > calls + 1, fixture_turn(&fixture, 1));
+    fixture_answer_read_index(&fixture);
+    expect_on(second, "bt 5");
     fixture_close(&fixture);
 }
 END_TEST
@@ -330,6 +368,7 @@ UNIT_MAIN("reads", test_reads_of_large_values_wait_for_memory_without_a_timeout,
           test_reads_ahead_of_an_older_state_are_read_again,
           test_reads_wait_for_no_index_of_another_cluster,
           test_reads_ahead_wait_for_both_answers_in_either_order,
+          test_reads_ahead_get_their_own_values_after_restarts,
           test_reads_of_returning_clients_share_a_read_index,
           test_reads_ahead_of_a_former_leader_are_not_answered,
           test_reads_and_writes_end_with_their_connections,
