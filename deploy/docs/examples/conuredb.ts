@@ -5,7 +5,7 @@
 //
 // The source of this file is deploy/clients/conuredb.ts. SPDX-License-Identifier: MIT
 
-// @ts-ignore: these four also compile without @types/node
+// @ts-ignore: these five also compile without @types/node
 import {readFileSync} from 'node:fs';
 // @ts-ignore
 import * as http from 'node:http';
@@ -13,6 +13,8 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 // @ts-ignore
 import {hostname} from 'node:os';
+// @ts-ignore
+import {Readable} from 'node:stream';
 
 declare global {
   interface SymbolConstructor {
@@ -97,7 +99,7 @@ const BAD_TLS = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA|UnknownIssuer|certificate|WRON
 const BAD_ARGUMENT = /^ERR_(OSSL_PEM|OSSL_X509|INVALID)/; // such as a key that does not match its certificate
 const ESCAPED = /[\udc80-\udcff]/u;
 const CLOSED = 'the client is closed', TIMED_OUT = 'timed out';
-const runtime: Json = globalThis;
+const runtime: Record<string | symbol, any> = globalThis;
 
 // ---- errors ----
 
@@ -416,6 +418,49 @@ function resultOf(reply: Reply, isStream: boolean): Result {
   return {response: Object.defineProperty(response, 'url', {value: url}), text: bodyOf(reply)};
 }
 
+/** Whether the program has replaced Node's fetch, or given it a proxy or a CA. No documented interface tells, but an
+ * unchanged fetch that is taken for a changed one only costs speed. */
+function isFetchChanged(): boolean {
+  if (runtime['fetch'] && !/undici/i.test(runtime['fetch'])) return true;
+  const agent = runtime[Symbol.for('undici.globalDispatcher.2')] ?? runtime[Symbol.for('undici.globalDispatcher.1')];
+  const options = agent && Object.getOwnPropertySymbols(agent).find((name) => name.description === 'options');
+  return agent && (agent.constructor.name !== 'Agent' || agent[options]?.connect !== undefined);
+}
+
+/** fetch wraps the errors of its connection in a TypeError. */
+const causeOf = (error: unknown): unknown => (error as Json)['cause'] ?? error;
+
+/** In Bun, Readable.fromWeb can hold a chunk back. */
+function messageOf({status, statusText, headers, body}: Json, aborted: AbortController): Message {
+  const reader = body?.getReader();
+  const message: Json = new Readable({
+    read: async () => {
+      try {
+        message['push']((await reader?.read())?.value ?? null);
+      } catch (error) {
+        message['destroy'](causeOf(error));
+      }
+    },
+    destroy: (error: Error | null, done: (error: Error | null) => void) => {
+      reader?.cancel().catch(() => {}); // this closes the connection in Deno, and the abort in Bun
+      aborted.abort();
+      done(error);
+    },
+  });
+  const fields = {statusCode: status, statusMessage: statusText, headers: Object.fromEntries(headers)};
+  return Object.assign(message, fields) as Message;
+}
+
+/** `abort` is for the time until the response begins. */
+type Exchange = {response: Promise<Message>; abort(error: Error): void};
+
+function overFetch(url: string, {method, headers, body}: Outgoing): Exchange {
+  const aborted = new AbortController(), init = {method, headers, body, redirect: 'manual', signal: aborted.signal};
+  const response = Promise.resolve(runtime['fetch'](url, init)).then(
+    (head) => messageOf(head, aborted), (error) => Promise.reject(causeOf(error)));
+  return {response, abort: (error) => aborted.abort(error)};
+}
+
 /** Sends single attempts, and keeps the connections open between them. */
 class Transport {
   readonly #tls: Json;
@@ -437,19 +482,19 @@ class Transport {
   /** `graceMs` after the request is abandoned, it hangs up. */
   async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, abandoned?: Cancellation,
              graceMs = 0): Promise<Reply> {
-    const url = new URL(server), {method, headers} = outgoing, path = url.pathname.replace(/\/$/, '') + target;
-    const options = {...this.#tls, agent: this.#agents[url.protocol], method, headers, path};
-    const request = (url.protocol === 'https:' ? https : http).request(url, options);
+    const needsHttp = Object.keys(this.#tls).length || !isFetchChanged(); // fetch has no standard option for TLS
+    const exchange = needsHttp ? this.#overHttp(server, target, outgoing) : overFetch(server + target, outgoing);
     let message: Message | undefined, graceTimer: ReturnType<typeof setTimeout> | undefined;
     let fail: (error: Error) => void;
     const answered = new Promise<Message>((resolve, reject) => {
       fail = reject;
-      request.on('response', resolve).on('error', reject);
+      exchange.response.then(resolve, reject);
     });
     const hangUp = () => {
       const error = new Error(TIMED_OUT);
       fail(error);
-      (message ?? request).destroy(error);
+      if (message) message.destroy(error);
+      else exchange.abort(error);
     };
     const timer = setTimeout(hangUp, timeoutMs);
     const forgetCaller = abandoned?.on(() => graceTimer = setTimeout(hangUp, graceMs));
@@ -460,7 +505,6 @@ class Transport {
     };
     this.#hangUps.add(hangUp);
     try {
-      request.end(outgoing.body);
       message = await answered.finally(() => clearTimeout(timer));
       const reply: Reply = {url: server + target, status: message.statusCode ?? 0, message, body: []};
       message.on('error', () => {}).on('close', end); // the reader gets the error
@@ -472,6 +516,16 @@ class Transport {
       end();
       throw error;
     }
+  }
+
+  #overHttp(server: string, target: string, {method, headers, body}: Outgoing): Exchange {
+    const url = new URL(server), path = url.pathname.replace(/\/$/, '') + target;
+    const options = {...this.#tls, agent: this.#agents[url.protocol], method, headers, path};
+    const request = (url.protocol === 'https:' ? https : http).request(url, options);
+    const response = new Promise<Message>((resolve, reject) => {
+      request.on('response', resolve).on('error', reject).end(body);
+    });
+    return {response, abort: (error) => request.destroy(error)};
   }
 }
 

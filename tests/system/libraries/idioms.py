@@ -6,8 +6,9 @@ usage: idioms.py BUILD python|typescript [CLASS[.TEST]]
 import pathlib
 import re
 
+from support.lib.ports import free_ports
 from support.lib.relay import Relay
-from system.libraries.cases import LANGUAGE, Secure, main, only_in
+from system.libraries.cases import LANGUAGE, PKI, Secure, main, only_in
 
 MANUAL = (pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/clients.md").read_text()
 UNTIL = """
@@ -226,6 +227,27 @@ class JavaScript(Secure):
             stop.abort();
             (await db.cache(key))[Symbol.dispose]();
             await (await db.lease())[Symbol.asyncDispose]();"""), "")
+
+    def test_replaced_fetch_gets_every_request(self):
+        """Only the replacement knows the node's address. Both servers refuse connections."""
+        refusing, replaced = (f"https://127.0.0.1:{port}" for port in free_ports(2))
+        self.assertEqual(self.program("""
+            const real = fetch, {NODE, REPLACED} = process.env;
+            globalThis.fetch = (url, init) => real(url.replace(REPLACED, NODE), init);
+            await db.put(key, '1');
+            const watch = db.watch(key);
+            await watch.next();
+            await db.lock(key, (held) => db.put(key, '2', {lease: held.lease}));
+            assert.equal((await watch.next()).value.get(key), '2');
+            watch.close();
+            await assert.rejects(db.get('other'), {status: 403});
+            assert.equal((await db.request('HEAD', '/kv', {query: {key}})).response.status, 404);
+            globalThis.fetch = async () => new Response('', {headers: {'X-Conure-Revision': '7'}});
+            assert.equal(await db.put(key, '3'), 7);
+            globalThis.fetch = () => new Promise(() => {});
+            await assert.rejects(db.get(key, {deadlineMs: 50}), conuredb.Unavailable);
+            db.close();""", CONURE_SERVERS=f"{refusing},{replaced}", REPLACED=replaced, NODE=self.node.url,
+                                      CONURE_CACERT="", NODE_EXTRA_CA_CERTS=PKI.ca, NODE_NO_WARNINGS="1"), "")
 
     def test_names_of_release_0_7(self):
         self.program("""

@@ -5,7 +5,8 @@ const {Buffer} = require('node:buffer');
 const {readFileSync} = require('node:fs');
 
 const settings = JSON.parse(readFileSync('settings.json', 'utf8'));
-const tls = {ca: readFileSync(settings.ca), cert: readFileSync(settings.cert), key: readFileSync(settings.key)};
+const tls = settings.clientHasTls &&
+  {ca: readFileSync(settings.ca), cert: readFileSync(settings.cert), key: readFileSync(settings.key)};
 const patient = {...tls, timeoutMs: settings.patienceMs}; // so a slow machine causes no new connection
 const IDLE_MS = 6000; // the client closes an unused connection after 5 seconds
 
@@ -66,6 +67,7 @@ async function wrongCa({Client}) {
 
 module.exports = async (conuredb) => {
   const db = new conuredb.Client({servers: settings.node, ...patient});
-  for (const step of [binaryData, idleCache, lock, deadline, wrongCa]) await step(conuredb, db);
+  for (const step of [binaryData, idleCache, lock, deadline]) await step(conuredb, db);
+  if (settings.node.startsWith('https')) await wrongCa(conuredb);
   console.log('all steps have passed');
 };

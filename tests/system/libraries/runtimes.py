@@ -30,6 +30,12 @@ OLDEST, NEWEST = "nodejs=20", "nodejs"
 STRICT = "--noEmit --strict --noUncheckedIndexedAccess --exactOptionalPropertyTypes --target es2022".split()
 IMPORT = "import * as conuredb from 'conuredb';\nimport program from './program.cjs';\nawait program(conuredb);\n"
 REQUIRE = "require('./program.cjs')(require('conuredb'))"
+DISPATCHER = """
+import {readFileSync} from 'node:fs';
+import {Agent, setGlobalDispatcher} from 'undici';
+const {ca, cert, key} = JSON.parse(readFileSync('settings.json'));
+setGlobalDispatcher(new Agent({connect: {ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key)}}));
+"""
 USE = """
 import {Client, type Entry} from 'conuredb';
 
@@ -47,6 +53,7 @@ FILES = {
     "package.json": "{}",
     "import.mjs": IMPORT,
     "undici.mjs": "import 'undici';\n" + IMPORT,
+    "dispatcher.mjs": DISPATCHER + IMPORT,
     "require.cjs": REQUIRE,
     "jest.test.js": f"test('the client', () => {REQUIRE}, {PATIENCE_S * 1000});",
     "use.ts": USE, "use.cts": USE, "use.mts": USE,
@@ -82,14 +89,15 @@ class Runtimes(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
 
-    def check(self, runtime, *arguments):
+    def check(self, runtime, *arguments, has_tls=True, client_has_tls=True):
         """The clients' timeouts are longer than the test waits, so a request that is left over fails it."""
         print(self.output_of(runtime, "--version"), end="", flush=True)
-        node = self.enterContext(Node(BUILD, *STABLE_LEADER, has_etcd=False, pki=self.pki))
+        node = self.enterContext(Node(BUILD, *STABLE_LEADER, has_etcd=False, pki=self.pki if has_tls else None))
         relay = self.enterContext(Relay(node.url))
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         (self.folder / "settings.json").write_text(json.dumps({
-            "node": node.url, "relay": relay.url, "silent": f"https://127.0.0.1:{silent.getsockname()[1]}",
+            "node": node.url, "relay": relay.url, "silent": f"{node.scheme}://127.0.0.1:{silent.getsockname()[1]}",
+            "clientHasTls": has_tls and client_has_tls,
             "ca": self.pki.ca, "cert": self.pki.cert, "key": self.pki.key, "otherCa": self.other_ca,
             "patienceMs": 2 * PATIENCE_S * 1000}))
         output = self.output_of(runtime, *arguments)
@@ -111,12 +119,17 @@ class Runtimes(unittest.TestCase):
     def test_beside_undici(self):
         self.check(program(NEWEST, "node"), "undici.mjs")
 
+    def test_dispatcher_of_the_program_has_the_certificates(self):
+        self.check(program(NEWEST, "node"), "dispatcher.mjs", client_has_tls=False)
+
     def test_bun(self):
-        self.check(program("bun", "bun"), "import.mjs")
+        for has_tls in True, False:
+            self.check(program("bun", "bun"), "import.mjs", has_tls=has_tls)
 
     def test_deno(self):
-        self.check(program("deno", "deno"), "run", "--allow-net=127.0.0.1", "--allow-read", "--allow-env",
-                   "--allow-sys=hostname", "import.mjs")
+        for has_tls in True, False:
+            self.check(program("deno", "deno"), "run", "--allow-net=127.0.0.1", "--allow-read", "--allow-env",
+                       "--allow-sys=hostname", "import.mjs", has_tls=has_tls)
 
     def test_import_and_require_yield_the_same_classes(self):
         same = "import('conuredb').then((module) => assert.equal(module.Conflict, require('conuredb').Conflict))"
