@@ -127,6 +127,7 @@ SITUATIONS = {
     "quota": f"RequestsFail {on_all('QuotaReached')}",
     "broken_backup": "BackupIncomplete@follower",
 }
+ALSO_ON_THE_ETCD_PORT = {"quorum_lost": "RequestsSlow"}  # as in etcd, each request waits 7 s for a leader
 
 
 @contextlib.contextmanager
@@ -169,6 +170,8 @@ def check_dashboard(prometheus):
 def run(build, client_type, name):
     """Returns whether the alerts have told the truth."""
     expected = {*SITUATIONS[name].split()}
+    if client_type is EtcdClient:
+        expected.update(ALSO_ON_THE_ETCD_PORT.get(name, "").split())
     with cluster_on_small_disks(build) as cluster, Prometheus(cluster.nodes) as prometheus, \
             Traffic(cluster.nodes, client_type) as traffic:
         scene, began = Scene(cluster, prometheus), time.monotonic()
