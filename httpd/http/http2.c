@@ -223,6 +223,8 @@ static bool receive(struct http2 *http2)
             channel_has_received(&connection->channel) || http2->copied_bytes > copied_bytes;
     }
     connection->is_readable = channel_has_received(&connection->channel);
+    if (connection->is_readable) /* the socket does not announce what TLS has already taken */
+        connection_wake(connection);
     return true;
 }
 
