@@ -1,5 +1,5 @@
 project('conuredb', 'c',
-  version: '0.9.0',
+  version: '0.10.0',
   license: 'MIT',
   meson_version: '>=0.56',
   default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])

@@ -30,7 +30,7 @@ const struct format node_state_format = {
             MEMBER(node_state, applied_index), MEMBER(node_state, is_full),
             MEMBER(node_state, version_min), MEMBER(node_state, key_budget),
             MEMBER(node_state, is_behind), MEMBER(node_state, member_id),
-            MEMBER(node_state, stays_learner), MEMBER(node_state, acknowledged_index), SINCE(12),
+            MEMBER(node_state, stays_learner), MEMBER(node_state, acknowledged_index),
             MEMBER(node_state, short_key_budget))};
 
 const char *availability_name(unsigned kind)

@@ -45,7 +45,8 @@ START_TEST(test_envelope_each_command_has_the_version_that_added_it)
                     {6, {14, 15, 16, 17}},
                     {7, {18, 19, 20, 21, 22, 25}},
                     {8, {30, 31}},
-                    {9, {33}}};
+                    {9, {33}},
+                    {12, {34}}};
     static const uint8_t numbers[] = {
 #define COMMAND(name, number, since, audit) number,
 #define WRAPPER(name, number, since) number,
