@@ -78,8 +78,9 @@ front_dep = declare_dependency(link_with: front_lib,
 if not cc.has_function('nghttp2_option_set_max_continuations', dependencies: nghttp2)
   warning('libnghttp2 lacks the fix of CVE-2024-28182, so endless headers of a refused request can waste CPU time on etcd_addr')
 endif
-http2_lib = static_library('http2', 'http/exchange.c', 'http/http2.c', 'http/http2_additions.c', 'http/http2_fields.c',
-  'http/outbox.c', 'http/output.c', dependencies: [front_dep, nghttp2, dl], implicit_include_directories: false)
+http2_lib = static_library('http2', 'http/exchange.c', 'http/flood.c', 'http/http2.c', 'http/http2_additions.c',
+  'http/http2_fields.c', 'http/http2_heads.c', 'http/outbox.c', 'http/output.c',
+  dependencies: [front_dep, nghttp2, dl], implicit_include_directories: false)
 http2_dep = declare_dependency(link_with: http2_lib, dependencies: [front_dep, nghttp2, dl])
 
 subdir('api') # defines openapi, a generated source

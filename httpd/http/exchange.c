@@ -178,6 +178,7 @@ void exchange_on_head(struct exchange *exchange, bool has_body)
 {
     begin_request(exchange, has_body);
     exchange->started_ms = http2_now_ms(http2_of(exchange));
+    exchange->earlier_bytes = http2_of(exchange)->body_bytes;
     exchange->is_checking = exchange->request.state == REQUEST_CHECKING;
     if (has_body)
         follow_head(exchange);
@@ -215,6 +216,7 @@ void exchange_add_body(struct exchange *exchange, struct bytes part)
 {
     exchange->not_allowed += part.length;
     exchange->body_bytes += part.length;
+    http2_of(exchange)->body_bytes += exchange->is_served ? 0 : part.length;
     if (!request_add_body(&exchange->request, part.bytes, part.length) && exchange->request.on_body)
         exchange_abort(&exchange->request, false); /* it has an answer already */
     else if (exchange->is_answered)
@@ -456,7 +458,10 @@ void exchange_check(struct exchange *exchange)
 {
     struct request *request = &exchange->request;
     uint64_t now_ms = http2_now_ms(http2_of(exchange));
-    uint64_t body_ms = HTTPD_BODY_MS_MAX + exchange->body_bytes * 1000 / HTTPD_BODY_BYTES_PER_S_MIN;
+    /* The bodies of a connection share its link, and the client decides in which order. */
+    uint64_t bytes =
+        MIN(http2_of(exchange)->body_bytes - exchange->earlier_bytes, HTTPD_BODIES_BYTES_MAX);
+    uint64_t body_ms = HTTPD_BODY_MS_MAX + bytes * 1000 / HTTPD_BODY_BYTES_PER_S_MIN;
     bool is_receiving = request->state == REQUEST_AUTHORIZED && !request->has_whole_body;
     if (is_receiving && now_ms >= exchange->started_ms + body_ms)
         refuse(exchange, HTTP_REQUEST_TIMEOUT, "timed out while reading the request body");

@@ -8,6 +8,7 @@
  * turn. So no function of libnghttp2 that sends is called while it calls us. */
 #pragma once
 
+#include "httpd/http/http2_heads.h"
 #include "httpd/http/outbox.h"
 
 #include <nghttp2/nghttp2.h>
@@ -23,6 +24,7 @@ struct exchange {
     size_t
         not_allowed; /* bytes of the body in place of which the client may not send new ones yet */
     uint64_t started_ms, body_bytes; /* of the body */
+    uint64_t earlier_bytes;          /* the connection's body_bytes at started_ms */
 
     bool is_answering;           /* libnghttp2 has the header fields of the answer */
     bool is_waiting;             /* libnghttp2 waits for more of it */
@@ -52,10 +54,9 @@ struct http2 {
     bool has_left;          /* a GOAWAY that names the last request is queued or sent */
     int32_t last_failed_id; /* of the requests that have ended without gRPC's status OK; or 0 */
     uint64_t received_ms;
-    uint64_t second_ms; /* when counting `empty_frames` began */
-    unsigned empty_frames;
-    uint64_t resets;
-    uint64_t continuations; /* only if libnghttp2 does not limit them */
+    uint64_t body_bytes; /* of all requests that need their whole body */
+    struct http2_heads heads;
+    int32_t explained_id; /* the requests up to this one have earned their credit (flood.h) */
     bool is_flooded;
     struct loop_timer ping_timer; /* set: `ping` was not confirmed yet */
     uint8_t ping[8];

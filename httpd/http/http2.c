@@ -11,8 +11,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define FRAME_HEAD_BYTES 9u
-
 /* What is sent next. All connections use it in turn. */
 static struct output output;
 
@@ -46,38 +44,6 @@ static void end_flood(struct http2 *http2)
                                     NGHTTP2_ENHANCE_YOUR_CALM, (const uint8_t *)name, strlen(name));
     (void)nghttp2_session_terminate_session(http2->session, NGHTTP2_ENHANCE_YOUR_CALM);
     count_flood(http2);
-}
-
-static void count_seconds(struct http2 *http2)
-{
-    uint64_t now_ms = http2_now_ms(http2), seconds = (now_ms - http2->second_ms) / 1000;
-    uint64_t forgiven = seconds * HTTPD_RESETS_PER_S_MAX;
-    if (!seconds)
-        return;
-    http2->second_ms += seconds * 1000;
-    http2->empty_frames = 0;
-    http2->resets -= forgiven < http2->resets ? forgiven : http2->resets;
-}
-
-/* Counts frames that ask for nothing. on_data and on_frame_sent subtract those that had a reason. Too
- * many end the connection. */
-static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *context)
-{
-    struct http2 *http2 = context;
-    (void)session;
-    count_seconds(http2);
-    if (head->type == NGHTTP2_HEADERS)
-        http2->continuations = 0;
-    else if (head->type == NGHTTP2_RST_STREAM)
-        http2->resets++;
-    else
-        http2->empty_frames++;
-    http2->continuations +=
-        head->type == NGHTTP2_CONTINUATION && !http2_additions()->set_max_continuations;
-    if (http2->empty_frames > HTTPD_EMPTY_FRAMES_MAX || http2->resets > HTTPD_RESETS_MAX ||
-        http2->continuations > HTTPD_CONTINUATIONS_MAX)
-        end_flood(http2);
-    return 0;
 }
 
 /* libnghttp2 ignores new streams only when a GOAWAY has been sent, and a full socket delays that. The
@@ -130,7 +96,6 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     struct http2 *http2 = context;
     struct exchange *exchange = find(session, id);
     (void)flags;
-    http2->empty_frames -= http2->empty_frames > 0;
     (void)nghttp2_session_consume_connection(session, length);
     if (exchange && !exchange->is_served &&
         exchange->body_bytes + length >= HTTPD_LARGE_WRITE_BYTES)
@@ -196,13 +161,21 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
 }
 
 /* Returns false if the client is not to be understood. */
-static bool use(struct http2 *http2, const uint8_t *bytes, size_t length)
+static bool use(struct http2 *http2, uint8_t *bytes, size_t length)
 {
     http2->received_ms = http2_now_ms(http2);
-    ssize_t used = nghttp2_session_mem_recv(http2->session, bytes, length);
-    if (used == NGHTTP2_ERR_FLOODED || used == HTTP2_ERR_TOO_MANY_CONTINUATIONS)
-        count_flood(http2);
-    return used == (ssize_t)length;
+    for (size_t at = 0; at < length;) {
+        struct bytes part;
+        at += http2_heads_check(&http2->heads, bytes + at, length - at, http2->received_ms, &part);
+        ssize_t used = nghttp2_session_mem_recv(http2->session, part.bytes, part.length);
+        if (used == NGHTTP2_ERR_FLOODED || used == HTTP2_ERR_TOO_MANY_CONTINUATIONS)
+            count_flood(http2);
+        if (used != (ssize_t)part.length)
+            return false;
+    }
+    if (flood_is_over_limit(&http2->heads.flood))
+        end_flood(http2);
+    return true;
 }
 
 /* Returns false if the connection is broken. Long bodies are only copied, so a turn takes more of them. */
@@ -239,7 +212,7 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
     http2->sampled_bytes += length;
     if (http2->sampled_bytes >= HTTPD_PING_BYTES && loop_timer_is_set(&http2->ping_timer))
         confirm_ping(http2);
-    output_copy(&output, (struct bytes){head, FRAME_HEAD_BYTES});
+    output_copy(&output, (struct bytes){head, HTTP2_HEAD_BYTES});
     output_borrow(&output, exchange_take(source->ptr, length));
     return output.bytes < HTTPD_OUTPUT_BYTES_SOFT ? 0 : NGHTTP2_ERR_PAUSE;
 }
@@ -253,7 +226,7 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
         count_flood(http2);
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
         return 0;
-    http2->empty_frames -= http2->empty_frames > 0;
+    flood_explain(&http2->heads.flood, frame->hd.length);
     if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM))
         return 0;
     struct exchange *exchange = find(session, frame->hd.stream_id);
@@ -389,6 +362,19 @@ static enum http2_outcome send_frames(struct http2 *http2)
 
 /* ---- turns ---- */
 
+/* A client may cancel any request that is still open after the server has had its turn. */
+static void explain_waiting(struct http2 *http2)
+{
+    const struct exchange *exchange;
+    TAILQ_FOREACH_REVERSE(exchange, &http2->open, exchange_list, link)
+    {
+        if (exchange->id <= http2->explained_id)
+            break;
+        flood_explain(&http2->heads.flood, 0);
+    }
+    http2->explained_id = nghttp2_session_get_last_proc_stream_id(http2->session);
+}
+
 /* Answers are sent at the end of the turn, when connection_wake has the effect that this is called
  * again. */
 static enum http2_outcome run(struct connection *connection)
@@ -405,10 +391,13 @@ static enum http2_outcome run(struct connection *connection)
         !receive(http2))
         return HTTP2_BROKEN;
     http2->must_send = !must_send;
-    if (must_send)
-        return send_frames(http2);
-    connection_wake(connection);
-    return HTTP2_WAIT;
+    if (!must_send) {
+        connection_wake(connection);
+        return HTTP2_WAIT;
+    }
+    enum http2_outcome outcome = send_frames(http2);
+    explain_waiting(http2);
+    return outcome;
 }
 
 /* ---- time limits ---- */
@@ -433,7 +422,8 @@ static bool check(struct http2 *http2, uint64_t now_ms)
     bool is_stuck =
         http2->outbox.unsent.length && now_ms >= http2->outbox.sent_ms + HTTPD_SEND_MS_MAX;
     bool is_slow = http2->heading && now_ms >= http2->heading_ms + HTTPD_HEAD_MS_MAX;
-    uint64_t quiet_ms = now_ms - http2->received_ms;
+    /* A client that reads a long response may have nothing to send, and gets a ping only behind it. */
+    uint64_t quiet_ms = now_ms - MAX(http2->received_ms, connection->taken_ms);
     bool is_silent = connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS;
     enum overrun limit = is_slow                     ? OVERRUN_REQUEST_TIME
                          : has_patient_stream(http2) ? OVERRUN_NONE
@@ -480,7 +470,6 @@ static void on_timer(void *context)
 
 static void set_callbacks(nghttp2_session_callbacks *callbacks)
 {
-    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
     nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, on_invalid_frame);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
@@ -501,9 +490,13 @@ static void set_options(nghttp2_option *options)
     const struct http2_additions *additions = http2_additions();
     if (additions->set_max_continuations)
         additions->set_max_continuations(options, HTTPD_CONTINUATIONS_MAX);
-    /* At its own limit, libnghttp2 would queue a GOAWAY without telling us, and accept further streams. */
+    /* Fast legal clients reach these limits of libnghttp2. flood.h and may_receive replace them. */
     if (additions->set_reset_limit)
         additions->set_reset_limit(options, UINT64_MAX, 0);
+    if (additions->set_glitch_limit)
+        additions->set_glitch_limit(options, UINT64_MAX, 0);
+    if (additions->set_max_queue_size)
+        additions->set_max_queue_size(options, SIZE_MAX);
 }
 
 static int open_session(struct http2 *http2)
@@ -550,6 +543,7 @@ static void begin(struct connection *connection)
     TAILQ_INIT(&http2->ready);
     TAILQ_INIT(&http2->lending);
     http2->received_ms = http2_now_ms(http2);
+    http2->heads.left = NGHTTP2_CLIENT_MAGIC_LEN;
     http2->outbox.connection = connection;
     if (open_session(http2))
         memory_fail(0); /* there is no other reason */

@@ -16,5 +16,8 @@ const struct http2_additions *http2_additions(void)
         dlsym(RTLD_DEFAULT, "nghttp2_option_set_max_continuations");
     *(void **)&found.set_reset_limit =
         dlsym(RTLD_DEFAULT, "nghttp2_option_set_stream_reset_rate_limit");
+    *(void **)&found.set_glitch_limit = dlsym(RTLD_DEFAULT, "nghttp2_option_set_glitch_rate_limit");
+    *(void **)&found.set_max_queue_size =
+        dlsym(RTLD_DEFAULT, "nghttp2_option_set_max_outbound_queue_size");
     return &found;
 }

@@ -21,6 +21,8 @@ struct http2_additions {
                            const struct http2_priority *priority, int ignores_client);
     void (*set_max_continuations)(nghttp2_option *options, size_t count);
     void (*set_reset_limit)(nghttp2_option *options, uint64_t burst, uint64_t rate);
+    void (*set_glitch_limit)(nghttp2_option *options, uint64_t burst, uint64_t rate);
+    void (*set_max_queue_size)(nghttp2_option *options, size_t frames);
 };
 
 const struct http2_additions *http2_additions(void);

@@ -19,7 +19,8 @@
 #define HTTPD_INPUT_BYTES_MAX (32u << 10)
 
 /* How long a client may take for the TLS handshake, for the head after its first byte, and for the body: a fixed time plus
- * a time for each byte. Then it gets 408 and the connection is closed. */
+ * a time for each byte, with HTTP/2 also of the connection's other bodies. Then it gets 408, and a connection of HTTP/1.1
+ * is closed. */
 #define HTTPD_HEAD_MS_MAX 10000u
 #define HTTPD_BODY_MS_MAX 20000u
 #define HTTPD_BODY_BYTES_PER_S_MIN (16u << 10)
@@ -104,12 +105,18 @@
 /* While all connections of the process hold more unsent frames, the event loop writes them itself, and each
  * keeps only one output (HTTPD_CONNECTION_MEMORY_BYTES). */
 #define HTTPD_SENDER_BYTES_SOFT (8u << 20)
-/* Requests that a client may cancel at once, and for each further second. More end the connection. All
- * watches of a client may end together. */
+/* Each frame of a response, and each request that waits for its response, explains so many control frames of
+ * the client (flood.h): a reset, an empty end of the body, window updates, a priority, a ping and new settings. */
+#define HTTPD_EXPLAINED_FRAMES 8u
+/* So many bytes of a response explain a further one. A client may update two windows after each small read. */
+#define HTTPD_EXPLAINING_BYTES 128u
+/* The explained frames that a client can save up. They suffice to end all streams of the connection at once. */
+#define HTTPD_CREDIT_FRAMES_MAX (8 * (uint64_t)HTTPD_EXPLAINED_FRAMES * HTTPD_STREAMS_MAX)
+/* Unexplained resets that a client may send at once, and in each further second. More end the connection. */
 #define HTTPD_RESETS_MAX (2 * HTTPD_STREAMS_MAX)
 #define HTTPD_RESETS_PER_S_MAX 1000u
-/* Frames in one second without a request or a part of a body: settings, pings, window updates, empty
- * frames. One more is allowed for each frame of an answer. More end the connection. */
+/* Other unexplained frames in one second: settings, pings, window updates, and empty or unknown
+ * frames. More end the connection. */
 #define HTTPD_EMPTY_FRAMES_MAX 10000u
 /* CONTINUATION frames of one head. More end the connection. */
 #define HTTPD_CONTINUATIONS_MAX 8u
@@ -120,7 +127,7 @@
 #define HTTPD_WAITING_FRAMES_MAX (2 * HTTPD_STREAMS_MAX)
 /* How often the time limits of all requests are checked. */
 #define HTTPD_CHECK_MS 5000u
-/* If a client with requests in progress has sent nothing for so long, it gets a ping. After the same time
+/* If a client with requests in progress has sent and taken nothing for so long, it gets a ping. After the same time
  * without an answer, the connection is closed, unless it has a watch (stream.is_patient). */
 #define HTTPD_PING_MS 60000u
 /* A client's ping is confirmed after this time, or after so many bytes of responses. From 43 KB on, the delay

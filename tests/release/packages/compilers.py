@@ -37,7 +37,7 @@ def main(build, gcc, nghttp2=None):
     if nghttp2:
         old = prefix / "lib/libnghttp2.so.14"
         assert b"nghttp2_option_set_stream_reset_rate_limit" not in old.read_bytes()
-        for test in "tests/unit/httpd/test_http2", "tests/unit/httpd/test_goaway":
+        for test in [f"tests/unit/httpd/test_{name}" for name in ("http2", "goaway", "floods")]:
             subprocess.run(["ninja", "-C", folder, test], check=True)
             for library in old, "/usr/lib/x86_64-linux-gnu/libnghttp2.so.14":
                 subprocess.run([folder / test], check=True,

@@ -58,7 +58,7 @@ foreach path : [
   test(name, executable(name, path + '.c', link_with: front_fixture, dependencies: [httpd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
-foreach name : ['test_http2', 'test_goaway']
+foreach name : ['test_http2', 'test_goaway', 'test_floods']
   binary = executable(name, 'http' / name + '.c', 'http/http2_routes.c', link_with: [front_fixture, http2_client],
     dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false)
   unit_programs += {'unit/httpd/http' / name: binary}

@@ -130,6 +130,7 @@ START_TEST(test_etcd_watch_waits_for_a_client_that_reads_neither_events_nor_ping
     struct http2 *http2 = TAILQ_FIRST(&fixture.front.server.connections)->http2;
     TAILQ_FIRST(&http2->open)->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
     http2->received_ms -= 2 * HTTPD_PING_MS;
+    http2->connection->taken_ms = http2->received_ms;
     timer->fn(timer->context);
     ck_assert_int_eq(nghttp2_submit_window_update(client.session, 0, call.id, 1000), 0);
     HTTP2_WAIT_FOR(&client, has_answer("\"created\":true") || call.has_ended || client.is_closed);

@@ -1,4 +1,4 @@
-/* Routes that behave like methods of gRPC, for test_http2 and test_goaway. */
+/* Routes that behave like methods of gRPC, for the tests of HTTP/2. */
 #pragma once
 
 #include "httpd/http/metrics.h"

@@ -586,106 +586,43 @@ START_TEST(test_http2_body_that_does_not_arrive_is_408)
 }
 END_TEST
 
-/* ---- hostile clients ---- */
-
-#define GET_ROOT                                                                                   \
-    "\x82\x86\x84\x41\x01"                                                                         \
-    "a" /* GET http / and the authority "a" */
-#define TEXT(bytes) bytes, sizeof(bytes) - 1
-
-/* Frames that a client sends again and again. */
-static const struct {
-    const char *name;
-    const char *first; /* sent once before them */
-    size_t first_bytes;
-    const char *again;
-    size_t again_bytes;
-    bool has_new_ids; /* the last four bytes of each head are the id of a new stream */
-    bool is_invalid;  /* so no limit is reached */
-} floods[] = {
-    {"pings", TEXT(""),
-     TEXT("\0\0\x08\x06\0\0\0\0\0"
-          "12345678")},
-    {"settings", TEXT(""), TEXT("\0\0\0\x04\0\0\0\0\0")},
-    {"window updates", TEXT(""),
-     TEXT("\0\0\x04\x08\0\0\0\0\0"
-          "\0\0\0\x01")},
-    {"priorities", TEXT(""),
-     TEXT("\0\0\x05\x02\0\0\0\0\x01"
-          "\0\0\0\x03\x10")},
-    {"empty data", TEXT("\0\0\x06\x01\x04\0\0\0\x01" GET_ROOT), TEXT("\0\0\0\0\0\0\0\0\x01")},
-    {"continuations", TEXT("\0\0\x06\x01\0\0\0\0\x01" GET_ROOT), TEXT("\0\0\0\x09\0\0\0\0\x01")},
-    {"resets", TEXT(""),
-     TEXT("\0\0\x06\x01\x05\0\0\0\0" GET_ROOT "\0\0\x04\x03\0\0\0\0\0"
-          "\0\0\0\x08"),
-     true},
-    {"bytes that are no frames", TEXT(""), TEXT("GET / HTTP/1.1\r\nHost: a\r\n\r\n"),
-     .is_invalid = true},
-};
-
-static void put_id(uint8_t *into, uint32_t id)
+/* A client may send its bodies one after the other, although it has begun all their requests. */
+START_TEST(test_http2_body_may_wait_for_the_other_bodies_of_its_connection)
 {
-    for (unsigned i = 0; i < 4; i++)
-        into[i] = (uint8_t)(id >> (24 - 8 * i));
+    static const uint8_t minute[60 * HTTPD_BODY_BYTES_PER_S_MIN];
+    struct http2_call waiting, other;
+    begin(0);
+    http2_call_open(&waiting, &client, "/test/echo", NULL);
+    http2_call_open(&other, &client, "/test/echo", NULL);
+    http2_call_send(&other, minute, sizeof(minute), true);
+    HTTP2_WAIT_FOR(&client, other.has_ended);
+    struct exchange *exchange = TAILQ_FIRST(&connection_of_client()->open);
+    exchange->started_ms = loop_now_ms(fixture.front.loop) - 60000;
+    exchange_check(exchange);
+    ck_assert(!request_has_answer(&exchange->request));
+    exchange->started_ms -= HTTPD_BODY_MS_MAX;
+    check_times();
+    HTTP2_WAIT_FOR(&client, waiting.answer.length > 0);
+    ck_assert(http2_has_line(&waiting.head, ":status: 408"));
+    http2_call_free(&waiting);
+    http2_call_free(&other);
+    end();
 }
+END_TEST
 
-/* Makes as many frames as a packet has. */
-static size_t make_frames(unsigned row, uint32_t *id, uint8_t *into)
-{
-    size_t length = 0, each = floods[row].again_bytes;
-    for (; length + each <= 16384; length += each) {
-        memcpy(into + length, floods[row].again, each);
-        if (!floods[row].has_new_ids)
-            continue;
-        put_id(into + length + 5, *id);
-        put_id(into + length + 15 + 5, *id);
-        *id += 2;
-    }
-    return length;
-}
-
-static void flood(unsigned row, bool reads)
-{
-    static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-    static uint8_t frames[16384], answer[65536];
-    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
-    uint32_t id = 1;
-    size_t length = 0, sent = 0;
-    int fd = fixture_begin(&fixture, "");
-    ck_assert_int_gt(send(fd, preface, sizeof(preface) - 1, 0), 0);
-    if (floods[row].first_bytes)
-        ck_assert_int_gt(send(fd, floods[row].first, floods[row].first_bytes, 0), 0);
-    for (;;) {
-        if (sent == length) {
-            length = make_frames(row, &id, frames);
-            sent = 0;
-        }
-        ck_assert_msg(clock_monotonic_ms() < until_ms, "%s", floods[row].name);
-        ssize_t count = send(fd, frames + sent, length - sent, MSG_NOSIGNAL);
-        if (count < 0 && errno != EAGAIN)
-            break; /* the server has closed the connection */
-        sent += count > 0 ? (size_t)count : 0;
-        loop_turn(fixture.front.loop, 1);
-        if (reads && !recv(fd, answer, sizeof(answer), 0))
-            break;
-    }
-    close(fd);
-}
-
-START_TEST(test_http2_floods_end_the_connection)
+/* With large windows, a client has no reason to send anything while it reads. */
+START_TEST(test_http2_client_that_reads_need_not_answer_a_ping)
 {
     struct http2_call call;
-    struct server *server = begin(0);
-    for (unsigned i = 0; i < sizeof(floods) / sizeof(*floods); i++) {
-        uint64_t before = share_own()->figures.overruns[OVERRUN_FRAMES];
-        flood(i, true);
-        ck_assert_msg(share_own()->figures.overruns[OVERRUN_FRAMES] - before ==
-                          !floods[i].is_invalid,
-                      "%s", floods[i].name);
-    }
-    http2_call_begin(&call, &client, "GET", "/livez", NULL, NULL); /* others are still served */
-    HTTP2_WAIT_FOR(&client, call.has_ended);
-    ck_assert_uint_eq(server->streams_count, 0);
+    begin(1 << 30);
+    ck_assert_int_eq(nghttp2_session_set_local_window_size(client.session, 0, 0, 1 << 30), 0);
+    http2_call_begin(&call, &client, "GET", "/test/long", NULL, NULL);
+    HTTP2_WAIT_FOR(&client, call.answer.length > 0);
+    struct loop_timer *timer = &fixture.front.server.http2_timer;
+    connection_of_client()->received_ms -= 2 * HTTPD_PING_MS;
+    timer->fn(timer->context);
+    HTTP2_WAIT_FOR(&client, call.has_ended || client.is_closed);
+    ck_assert_uint_eq(call.answer.length, (size_t)LONG_STEPS * HTTPD_STREAM_STEP_BYTES);
     http2_call_free(&call);
     end();
 }
@@ -709,4 +646,6 @@ UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers
           test_http2_answers_that_nobody_reads_do_not_fill_the_memory,
           test_http2_refusals_stay_refusals_when_memory_is_short,
           test_http2_client_that_receives_nothing_is_disconnected,
-          test_http2_body_that_does_not_arrive_is_408, test_http2_floods_end_the_connection)
+          test_http2_body_that_does_not_arrive_is_408,
+          test_http2_body_may_wait_for_the_other_bodies_of_its_connection,
+          test_http2_client_that_reads_need_not_answer_a_ping)
