@@ -42,11 +42,11 @@ RELEASED_ANCHORS = {
     "rotation.md": ("client-certificates",),
     "security.md": ("after-a-salvage", "authentication", "crypto-policies", "initial-token", "peer-encryption", "tls"),
     "tls.md": ("browser-certificates", "mtls"),
-    "troubleshooting.md": ("a-new-node-is-not-ready", "a-snapshot-takes-long", "clock-skew", "daemon-down", "disk-full",
-                           "errors-or-high-latency", "history-dropped", "out-of-memory", "port-in-use",
-                           "slow-disk", "unreachable-member"),
+    "troubleshooting.md": ("a-new-node-is-not-ready", "a-snapshot-takes-long", "changes-are-dated-in-the-future",
+                           "clock-skew", "daemon-down", "disk-full", "errors-or-high-latency", "history-dropped",
+                           "out-of-memory", "port-in-use", "slow-disk", "unreachable-member"),
     "upgrade.md": ("a-skipped-release",),
-    **dict.fromkeys(("configuration.md", "containers.md", "etcd.md", "helm.md", "limits.md", "move.md",
+    **dict.fromkeys(("clients.md", "configuration.md", "containers.md", "etcd.md", "helm.md", "limits.md", "move.md",
                      "point-in-time.md", "quorum-loss.md"), ("",))}
 # The further links of released READMEs. Never remove one.
 RELEASED_README_LINKS = """
@@ -55,7 +55,7 @@ RELEASED_README_LINKS = """
     concepts.md#quorum config-files.md containers.md#compose etcd.md#migration-from-etcd-or-consul
     etcd.md#tested-clients etcd-differences.md incidents.md#what-fills-the-store incidents.md#who-changed-this-key
     limits.md#large-deletes move-back.md move-offline.md performance.md#where-etcd-is-better platforms.md production.md
-    performance.md#failover sizing.md tour.md undo.md undo-kubernetes.md upgrade.md""".split()
+    performance.md#failover pictures/key.png sizing.md tour.md undo.md undo-kubernetes.md upgrade.md""".split()
 # Pages that were merged into others, with their headings. Only links of earlier releases lead to them.
 MERGED = {
     "api-sizes.md": ("Over HTTP", "Growth", "Options"),
