@@ -459,26 +459,22 @@ class SmallMemory(Memory):
 
 
 class Upgrade(Memory):
-    """The small node and one other have the release in $CONURE_PREVIOUS at first."""
+    """The small node and one other have the release in $CONURE_PREVIOUS."""
 
     def test_both_releases_decide_alike(self):
-        def upgrade(node):
-            node.stop()
-            node.release = None
-            node.start().shell("wait")
-
         nodes = self.start_limited(256, larger_nodes=2, release=os.environ["CONURE_PREVIOUS"])
-        upgrade(nodes[0])
-        fill(nodes[0], names(60000), 400)
+        nodes[0].stop()
+        nodes[0].release = None
+        nodes[0].start().shell("wait")
+        for node in nodes[0], nodes[2]:
+            fill(node, names(60000), 400)
+            self.assertEqual(ask(node, "DELETE", "/kv?prefix=k/")[0], 200)
+            self.assertEqual([count(each) for each in nodes], [0] * 3)
+        fill(nodes[0], names(60000, self.KEY_BYTES))
         for node in nodes:
             wait_for("a sample of each", lambda: all(each["samples"] for each in lines(node, "/nodes")[0]["members"]))
-            self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, "at most 49152 keys")
-        upgrade(nodes[1])
-        upgrade(nodes[2])
-        nodes[2].shell("finish-upgrade")
+            self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, SmallMemory.SHORT)
         self.assertEqual([count(node) for node in nodes], [60000] * 3)
-        self.assertEqual(ask(nodes[2], "DELETE", "/kv?prefix=k/")[0], 200)
-        self.assertEqual([count(node) for node in nodes], [0] * 3)
 
 
 class MinimalMemory(Memory):
