@@ -422,7 +422,7 @@ static bool check(struct http2 *http2, uint64_t now_ms)
     bool is_stuck =
         http2->outbox.unsent.length && now_ms >= http2->outbox.sent_ms + HTTPD_SEND_MS_MAX;
     bool is_slow = http2->heading && now_ms >= http2->heading_ms + HTTPD_HEAD_MS_MAX;
-    /* A client that reads a long response may have nothing to send, and gets a ping only behind it. */
+    /* A client that reads a long response may have nothing to send, and a ping follows that response. */
     uint64_t quiet_ms = now_ms - MAX(http2->received_ms, connection->taken_ms);
     bool is_silent = connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS;
     enum overrun limit = is_slow                     ? OVERRUN_REQUEST_TIME
