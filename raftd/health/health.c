@@ -49,6 +49,29 @@ bool health_is_good(const struct health *health, uint64_t member)
            !reports_of(&health->reports, member)->differs;
 }
 
+static void remember_leader(struct health *health)
+{
+    const struct raft *raft = consensus_raft(health->consensus);
+    if (raft->leader)
+        health->last_leader =
+            (struct health_leader){raft->leader, raft->hard_state.term, loop_now_ms(health->loop)};
+}
+
+/* After a leader has stepped down, its followers report good health until their own timeouts, and a slow network
+ * prolongs that. If the member had a leader of a later term, its replies to pre-votes would tell that term. */
+static bool follows_former_leader(const struct health *health, uint64_t member)
+{
+    return consensus_raft(health->consensus)->hard_state.term == health->last_leader.term &&
+           (health_of(health, health->last_leader.member) & IS(no_leader)) &&
+           reports_of(&health->reports, member)->arrived_ms > health->last_leader.seen_ms;
+}
+
+static bool may_serve(const struct health *health, uint64_t member)
+{
+    return !recent_state(health, member) ||
+           (health_is_good(health, member) && !follows_former_leader(health, member));
+}
+
 /* A node cannot tell silent machines from a partition, behind which they may have a leader. */
 static enum availability_others judge_others(const struct health *health)
 {
@@ -62,7 +85,7 @@ static enum availability_others judge_others(const struct health *health)
         if (member == self_of(health))
             continue;
         struct peers_counters peer = peers_counters(health->peers, member);
-        if (peer.is_connected && (health_is_good(health, member) || !recent_state(health, member)))
+        if (peer.is_connected && may_serve(health, member))
             return OTHERS_MAY_SERVE;
         silent_voters +=
             members->servers[i].voter && !peer.is_connected && !peer.is_down && !peer.is_empty;
@@ -162,6 +185,7 @@ void health_on_cluster_left(struct health *health)
     memset(&health->reports, 0, sizeof(health->reports));
     health->own.applied_index = health->own.mark_index = health->lost_index = 0;
     health->replaced_index = 0;
+    health->last_leader = (struct health_leader){0};
     health->differs = false;
 }
 
@@ -291,6 +315,7 @@ void health_flush(struct health *health, uint32_t found, bool has_caught_up)
         found &= ~IS(state_disputed);
     uint32_t changed = found ^ health->own.conditions;
     health->own.conditions = found;
+    remember_leader(health);
     health->others = judge_others(health);
     if (changed & MISMATCH)
         log_state(health, changed);

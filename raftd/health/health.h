@@ -17,6 +17,11 @@
 #define HEALTH_DISPUTE_MS 5000u
 #define HEALTH_MARK_RETRY_MS 5000u
 
+/* The last leader that this node has known. It may be the node itself. */
+struct health_leader {
+    uint64_t member, term, seen_ms;
+};
+
 /* The caller sets the first five members, and all others to zero. */
 struct health {
     struct loop *loop;
@@ -31,6 +36,7 @@ struct health {
     uint64_t differences; /* how often another member has reported a wrong state */
 
     struct reports reports;
+    struct health_leader last_leader;
     struct pace pace;
     uint64_t quorum_sync_ms, newest_index; /* as in struct pace_facts */
     uint64_t lost_index;                   /* of the entry that the leader contradicts */

@@ -45,6 +45,10 @@ class Network:
         for _ in range(count):
             self.large_writes.append(self.writers.submit(self.write_large, len(self.large_writes)))
 
+    def drains(self):
+        """How often a node has sent the clients of its etcd port away."""
+        return sum(node.output().count("daemon=etcdd event=clients_sent_away") for node in self.nodes)
+
     def heal(self):
         self.mesh.shape(NEAR_S)
         for node in self.nodes:
@@ -59,6 +63,16 @@ def delay_spikes(network):
             network.mesh.shape(max(NEAR_S, 0.12 * step))
             yield 0.1
         yield 4
+
+
+def sudden_spikes(network):
+    """A route changes to a long detour and back. The pause lets the spikes meet the timers in different phases."""
+    for _ in range(4):
+        yield 2
+        network.mesh.shape(1.2)
+        yield 4
+        network.mesh.shape(NEAR_S)
+        yield 3.3
 
 
 def stalled_cpus(network):
@@ -112,7 +126,8 @@ def forgetful_firewall(network):
         network.mesh.forget_connections()
 
 
-CELLS = {"spikes": (delay_spikes, ROLES), "stalled-cpus": (stalled_cpus, ROLES),  # with the roles that they affect
+CELLS = {"spikes": (delay_spikes, ROLES), "sudden-spikes": (sudden_spikes, ROLES),  # with the roles that they affect
+         "stalled-cpus": (stalled_cpus, ROLES),
          "short-outages": (short_outages, ["follower1"]), "far-outage": (far_outage, ["follower1"]),
          "thin-follower": (thin_follower, ["follower1"]), "thin-leader": (thin_leader, ["leader"]),
          "firewall": (forgetful_firewall, ROLES)}
@@ -130,6 +145,7 @@ def play(steps, is_over):
 @contextlib.contextmanager
 def disturbance(network, cell):
     figures, is_over, before = {}, threading.Event(), network.mesh.sent_bytes()
+    drains = network.drains()
     player = ThreadPoolExecutor(1).submit(play, cell(network), is_over)
     try:
         yield figures
@@ -137,6 +153,7 @@ def disturbance(network, cell):
         is_over.set()
     player.result()
     figures["megabytes"] = round((network.mesh.sent_bytes() - before) / 1e6, 1)
+    figures["drains"] = network.drains() - drains
     assert figures["megabytes"], "the packets between members bypass the router"
     network.heal()
     figures["failed large writes"] = sum(not write.result() for write in network.large_writes)

@@ -44,6 +44,49 @@ START_TEST(test_others_may_serve_unless_they_have_just_denied_it)
 }
 END_TEST
 
+/* The members hear no pre-votes, and go on reporting good health. */
+START_TEST(test_followers_of_a_leader_that_has_stepped_down_cannot_serve)
+{
+    world_start(3);
+    members.are_silent = true;
+    while (core()->leader)
+        report(PROTO_STATUS_OK, 0, STEP_MS);
+    ck_assert_uint_eq(found->others, OTHERS_MAY_SERVE); /* so far, it may be a partition */
+    report(PROTO_STATUS_OK, 0, STEP_MS);
+    ck_assert_uint_eq(found->others, OTHERS_UNABLE);
+    world_advance(HEALTH_REPORT_MS_MAX);
+    ck_assert_uint_eq(found->others, OTHERS_MAY_SERVE); /* their reports no longer arrive */
+    report(PROTO_STATUS_OK, 0, STEP_MS);
+    ck_assert_uint_eq(found->others, OTHERS_UNABLE);
+    events_on_message(&raftd, &(struct raft_message){.type = RAFT_PREVOTE_REPLY,
+                                                     .from = OTHER,
+                                                     .to = core()->self,
+                                                     .term = core()->hard_state.term + 1});
+    world_settle();
+    ck_assert_uint_eq(found->others, OTHERS_MAY_SERVE); /* they have elected another leader */
+    world_stop();
+}
+END_TEST
+
+/* The second follower has a longer timeout than this node. */
+START_TEST(test_a_follower_believes_its_leader_that_it_has_stepped_down)
+{
+    world_start(3);
+    members.are_silent = true;
+    members_lead(core()->hard_state.term + 1);
+    while (core()->leader)
+        report(PROTO_STATUS_OK, 0, STEP_MS);
+    report(PROTO_STATUS_OK, 0, STEP_MS);
+    ck_assert_uint_eq(found->others, OTHERS_MAY_SERVE);
+    events_on_state(
+        &raftd, OTHER,
+        &(struct peer_state){.health = PROTO_STATUS_UNAVAILABLE, .conditions = IS(no_leader)});
+    world_settle();
+    ck_assert_uint_eq(found->others, OTHERS_UNABLE);
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_lag_is_measured_against_the_others)
 {
     world_start(3);
@@ -286,6 +329,8 @@ END_TEST
 UNIT_MAIN("health", test_leader_whose_storaged_crashes_in_a_loop_hands_over,
           test_lone_node_has_no_others_and_probes_nothing,
           test_others_may_serve_unless_they_have_just_denied_it,
+          test_followers_of_a_leader_that_has_stepped_down_cannot_serve,
+          test_a_follower_believes_its_leader_that_it_has_stepped_down,
           test_lag_is_measured_against_the_others,
           test_leader_that_differs_hands_over_and_serves_nothing,
           test_member_that_differs_is_no_successor,
