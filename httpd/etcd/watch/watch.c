@@ -5,6 +5,7 @@
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/writes/writes.h"
+#include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/etcd/watch/events.h"
 #include "httpd/etcd/watch/progress.h"
@@ -118,12 +119,14 @@ static void refuse_at(struct watch_stream *stream, enum overrun limit, const cha
 static void deny(struct watch_stream *stream)
 {
     const struct request *request = stream->duplex.out.request;
+    if (!duplex_is_current(&stream->duplex))
+        return;
     if (request->token == USER_PLACEHOLDER)
         refuse(stream,
                *access_credentials(request)
                    ? "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"
                    : "rpc error: code = InvalidArgument desc = etcdserver: user name is empty");
-    else if (duplex_is_current(&stream->duplex))
+    else
         refuse(stream, etcd_no_permission.text);
 }
 
@@ -190,6 +193,8 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
 {
     struct bytes key = create->key.length ? create->key : zero_byte;
     struct request *request = stream->duplex.out.request;
+    if (request->token == USER_PLACEHOLDER)
+        (void)call_identify_again(request); /* auth may have been disabled */
     if (keys_check_access(request, TOKEN_READ, key, create->range_end))
         deny(stream);
     else if (!keys_contain(key, create->range_end, key))
