@@ -109,6 +109,7 @@ void etcd_answer_error(struct request *request, const struct etcd_error *error)
 static bool must_drop(const struct request *request, unsigned status)
 {
     return call_encoding(request) == ENCODING_JSON && status != PROTO_STATUS_UNKNOWN &&
+           !leader_wait_reports_partition(request) &&
            (leader_wait_is_useless(request) ||
             (request->server->is_diverting && !leader_wait_keeps(request)));
 }

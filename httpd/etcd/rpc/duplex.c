@@ -177,11 +177,13 @@ static void add_json_error(struct duplex *duplex, const struct etcd_error *error
                   (int)error->code, etcd_code_to_http(error->code), error->text);
 }
 
-/* Clients of JSON ask another node if the connection is closed (etcd_answer_status). */
+/* Clients of JSON ask another node if the connection is closed (etcd_answer_status). One that requires
+ * a leader wants to be told that there is none. */
 static bool is_broken(const struct duplex *duplex)
 {
+    bool is_wanted = duplex->error == &etcd_no_leader && duplex->out.request->head.has_leader;
     return duplex->encoding == ENCODING_JSON && duplex->error &&
-           duplex->error->code == ETCD_UNAVAILABLE;
+           duplex->error->code == ETCD_UNAVAILABLE && !is_wanted;
 }
 
 void duplex_end(struct duplex *duplex, const struct etcd_error *error)
@@ -253,12 +255,6 @@ static void check_access(struct duplex *duplex)
         duplex_end(duplex, &etcd_undecided);
 }
 
-static void check(struct duplex *duplex)
-{
-    check_leader(duplex);
-    check_access(duplex);
-}
-
 static void on_drain_timer(void *context)
 {
     duplex_wake(context);
@@ -288,8 +284,9 @@ void duplex_check_all(struct front *front)
     struct duplex *duplex;
     TAILQ_FOREACH(duplex, &etcd_of(front)->streams, link)
     {
+        check_leader(duplex);
         check_member(duplex);
-        check(duplex);
+        check_access(duplex);
         duplex_wake(duplex);
     }
 }
@@ -297,7 +294,8 @@ void duplex_check_all(struct front *front)
 static enum stream_outcome render(struct stream *out)
 {
     struct duplex *duplex = (struct duplex *)out;
-    check(duplex);
+    check_leader(duplex);
+    check_access(duplex);
     if (!duplex->has_ended && has_space(duplex)) {
         if (duplex->kind->on_space)
             duplex->kind->on_space(duplex);
@@ -365,7 +363,7 @@ void duplex_answer(struct duplex *duplex)
         return;
     }
     const struct etcd_error *error = deadline_set(request, &duplex->deadline, on_deadline, duplex);
-    if (!error)
+    if (!error && !leader_wait_reports_partition(request))
         error = send_away_check(request, NULL);
     if (error)
         duplex_end(duplex, error);

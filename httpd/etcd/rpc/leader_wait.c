@@ -19,6 +19,12 @@ static bool works(const struct front *front)
            outage_action(front, OUTAGE_READ) == OUTAGE_PROCEED;
 }
 
+/* The node sends its clients away, although it lacks nothing but a leader. */
+static bool is_cut_off(const struct front *front)
+{
+    return front->diversion.level == CLIENTS_DRAINED && lacks_leader(front) && works(front);
+}
+
 /* nginx retries no request that is sent away, and avoids the node for 10 s. If a partition has affected all
  * nodes, that would prolong the outage. */
 bool leader_wait_keeps(const struct request *request)
@@ -34,7 +40,7 @@ bool leader_wait_is_useless(const struct request *request)
 
 uint64_t leader_wait_greeting_ms(const struct front *front)
 {
-    if (front->diversion.level != CLIENTS_DRAINED || !lacks_leader(front) || !works(front))
+    if (!is_cut_off(front))
         return 0;
     return front->diversion.changed_ms + front->write_ms_max - diversion_patience_ms(front);
 }
@@ -59,7 +65,13 @@ bool leader_wait_try(struct request *request, const struct leader_hint *hint)
     return true;
 }
 
+bool leader_wait_reports_partition(const struct request *request)
+{
+    return request->head.has_leader && is_cut_off(request->front);
+}
+
 bool leader_wait_is_declined(const struct request *request)
 {
-    return request->head.has_leader && liveness_has(request->front->liveness, LIVENESS_NO_LEADER);
+    return leader_wait_reports_partition(request) ||
+           (request->head.has_leader && liveness_has(request->front->liveness, LIVENESS_NO_LEADER));
 }

@@ -16,5 +16,9 @@ uint64_t leader_wait_greeting_ms(const struct front *front);
 /* Instead of failing a call with UNAVAILABLE. `hint` is that of raftd's refusal, or NULL. false: it may not wait,
  * so the caller must answer it. */
 bool leader_wait_try(struct request *request, const struct leader_hint *hint);
-/* Whether the client has the metadata `hasleader`, and the node has had no leader for some time. */
+/* Whether the client has the metadata `hasleader`, and the node sends its clients away because it has no leader.
+ * Client libraries resume a stream that is sent away without telling the application, which would never learn
+ * of the partition if it has no other endpoint. So such a stream ends with "no leader" instead, as in etcd. */
+bool leader_wait_reports_partition(const struct request *request);
+/* Whether the client has that metadata, and the node has had no leader for some time. */
 bool leader_wait_is_declined(const struct request *request);

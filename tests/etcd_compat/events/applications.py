@@ -178,6 +178,7 @@ KINDS = {
     "hasleader watch": (Watch, Grpc, REQUIRE_LEADER),
     "JSON watch": (Watch, Json),
     "JSON quiet watch": (QuietWatch, Json),
+    "JSON hasleader watch": (Watch, Json, REQUIRE_LEADER),
     "keep-alive": (KeepAlive, Grpc, REQUIRE_LEADER),  # as in etcd's Go client
     "lock": (LockWaiter, Grpc),
     "campaign": (Candidate, Grpc),

@@ -128,6 +128,10 @@ def lose_quorum(store, report, survivor):
         for index in others:
             store.kill(index)
         wait_for("the watch with hasleader ends", lambda: NO_LEADER in applications["hasleader watch"][0].seen)
+        for number in range(store.count_processes(survivor)):  # each has its own timer
+            with store.one_process_accepts(survivor, number):
+                wait_for("each process has noticed", lambda: NO_LEADER == outcome(
+                    Grpc(address).call, "Range", REQUIRE_LEADER, key=b"a", serializable=True))
         for name, result in requests_without_leader(address, lease).items():
             report(name, result)
         for index in others:

@@ -156,3 +156,21 @@ def outdated_login(store, report):
         responses(stream, 1)
         stream.send(create_request=prefix(user.keys))
         report("next Grpc watch on the stream", responses(stream, 1))
+
+
+def disable_auth(store, report):
+    """Must follow the other scenarios of this file. The streams have begun without a valid login."""
+    streams = []
+    for address in store.addresses:
+        for token in None, "wrong.1":
+            client = Grpc(address)
+            client.token = token
+            streams.append(client.stream("Watch", create_request={"key": b"a"}))
+            report("first watch", responses(streams[-1], 1))
+    store.do("AuthDisable")
+    store.operator.token = None
+    store.wait_until_applied()
+    for stream in streams:
+        with contextlib.closing(stream):
+            stream.send(create_request={"key": b"a"})
+            report("next watch on the stream", responses(stream, 1))

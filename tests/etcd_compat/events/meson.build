@@ -3,3 +3,5 @@ test('differential_events', differential_events, suite: ['integration', 'differe
   depends: binaries, args: [meson.project_build_root()])
 test('differential_events_long', differential_events, suite: ['nightly', 'faults'], timeout: 1200, depends: binaries,
   args: [meson.project_build_root(), '--long'])
+test('differential_events_network', differential_events, suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), '--network'])

@@ -13,6 +13,18 @@ PROGRESS_INTERVAL = "500ms"
 
 
 class Store:
+    def enter(self, mesh, hosts):
+        """Before the start, moves the members to these hosts of a distance.Mesh."""
+        self.mesh, self.machines = mesh, hosts
+        self.nodes.clear()
+        for host in hosts:
+            self.add(*self.REMOTE, host=host.address, prefix=host.prefix, ports=self.ports)
+
+    def shape(self, round_trip_s, indexes=(0, 1, 2)):
+        """Changes the links of these members. With a negative time, all packets are lost."""
+        for index in indexes:
+            self.mesh.shape(round_trip_s, host=self.machines[index])
+
     @functools.cached_property
     def operator(self):
         return Grpc(*self.addresses)
@@ -78,6 +90,7 @@ class Store:
 
 class Etcd(Store, EtcdCluster):
     name, JOIN = "etcd", ["--initial-cluster-state=existing"]
+    REMOTE = ["--pre-vote"]  # the default since etcd 3.5
 
     def __init__(self, _, has_stable_leader):
         super().__init__(None, "--bcrypt-cost=4", "--strict-reconfig-check=false",
@@ -87,12 +100,15 @@ class Etcd(Store, EtcdCluster):
     def reload(self, **_):
         """etcd has no such command."""
 
-    def one_process_accepts(self, _):
+    def count_processes(self, _):
+        return 1
+
+    def one_process_accepts(self, *_):
         return contextlib.nullcontext()
 
 
 class ConureDB(Store, Cluster):
-    name, JOIN = "ConureDB", []
+    name, JOIN, REMOTE = "ConureDB", [], ["--insecure"]
 
     def __init__(self, build, has_stable_leader):
         super().__init__(build, *STABLE_LEADER * has_stable_leader, source="file", etcd_processes=2,
@@ -111,6 +127,10 @@ class ConureDB(Store, Cluster):
             assert "applied" in (output := command.communicate()[0]), output
         self.wait_until_healthy()
 
-    def one_process_accepts(self, index):
+    def count_processes(self, index):
+        return len(self.nodes[index].pids("etcdd"))
+
+    def one_process_accepts(self, index, number=0):
         """Meanwhile, all new connections to the node go to the same etcdd, as when the others are busy."""
-        return frozen(*list(self.nodes[index].pids("etcdd"))[1:])
+        pids = list(self.nodes[index].pids("etcdd"))
+        return frozen(*pids[:number], *pids[number + 1:])

@@ -295,6 +295,11 @@ uint64_t liveness_oldest(const struct liveness *liveness)
     return UINT64_MAX; /* so each watch gets a last notification */
 }
 
+bool leader_wait_reports_partition(const struct request *request)
+{
+    return false;
+}
+
 bool leader_wait_is_declined(const struct request *request)
 {
     return false;

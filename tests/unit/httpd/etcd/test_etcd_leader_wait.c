@@ -10,6 +10,10 @@
 
 #define PUT "/etcdserverpb.KV/Put"
 #define KEEP_ALIVE "/etcdserverpb.Lease/LeaseKeepAlive"
+#define WATCH "/etcdserverpb.Watch/Watch"
+#define JSON_WATCH                                                                                 \
+    "POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nGrpc-Metadata-hasleader: true\r\n"              \
+    "Content-Length: 2\r\n\r\n{}"
 #define KEY "\0\0\0\0\3\n\1k"
 #define SERIALIZABLE_KEY "\0\0\0\0\5\n\1k\x38\1"
 #define LEASE "\0\0\0\0\2\10\32"
@@ -198,7 +202,7 @@ START_TEST(test_the_restart_of_raftd_does_not_count_as_time_without_a_leader)
 {
     begin(OTHERS_NONE);
     set_leader(true);
-    http2_call_open(&call, &client, "/etcdserverpb.Watch/Watch", "hasleader: true\n");
+    http2_call_open(&call, &client, WATCH, "hasleader: true\n");
     HTTP2_WAIT_FOR(&client, call.has_head);
     fixture_set_conditions(&fixture, IS(raftd_stopped));
     pass(STEP_MS);
@@ -261,6 +265,42 @@ START_TEST(test_a_client_that_returns_gets_its_connection_with_the_leader_or_aft
 }
 END_TEST
 
+/* A library resumes a stream that is sent away, so its application would learn nothing. */
+START_TEST(test_streams_that_require_a_leader_learn_of_the_partition)
+{
+    struct http2_call plain;
+    begin(OTHERS_MAY_SERVE);
+    http2_call_open(&plain, &client, WATCH, NULL);
+    http2_call_open(&call, &client, WATCH, "hasleader: true\n");
+    int fd = fixture_begin(&fixture, JSON_WATCH);
+    PASS_UNTIL(call.has_ended && plain.has_ended);
+    ck_assert(has_ended_with("grpc-message: " NO_LEADER));
+    ck_assert(http2_has_line(&plain.trailers, "grpc-message: etcdserver: server stopped"));
+    expect_json(fd, "200 OK", NO_LEADER);
+    expect_json(fixture_begin(&fixture, JSON_WATCH), "503 ", NO_LEADER);
+    http2_call_free(&plain);
+    end();
+}
+END_TEST
+
+/* gRPC retries a refused call at another endpoint, if it has one. */
+START_TEST(test_a_client_that_returns_learns_of_the_partition_only_on_such_a_stream)
+{
+    begin(OTHERS_MAY_SERVE);
+    PASS_UNTIL(fixture.front.server.is_diverting);
+    http2_client_close(&client);
+    http2_client_open(&client, &fixture, 0);
+    PASS_UNTIL(is_greeted());
+    send_grpc(KEEP_ALIVE, LEASE, "hasleader: true\n");
+    PASS_UNTIL(call.has_ended);
+    ck_assert(has_ended_with("grpc-message: " NO_LEADER));
+    send_grpc(PUT, KEY, "hasleader: true\n");
+    PASS_UNTIL(call.has_ended);
+    ck_assert_uint_eq(call.code, NGHTTP2_REFUSED_STREAM);
+    end();
+}
+END_TEST
+
 /* ---- the port ---- */
 
 START_TEST(test_the_port_is_shut_while_the_node_is_removed)
@@ -303,5 +343,7 @@ UNIT_MAIN("etcd_leader_wait", test_calls_are_served_when_a_leader_appears_in_tim
           test_the_restart_of_raftd_does_not_count_as_time_without_a_leader,
           test_waiting_calls_are_sent_away_except_those_of_a_proxy,
           test_a_client_that_returns_gets_its_connection_with_the_leader_or_after_the_time_limit,
+          test_streams_that_require_a_leader_learn_of_the_partition,
+          test_a_client_that_returns_learns_of_the_partition_only_on_such_a_stream,
           test_the_port_is_shut_while_the_node_is_removed,
           test_a_process_that_works_opens_the_port_that_others_have_shut)
