@@ -203,6 +203,7 @@ def main() -> None:
                              EtcdCluster(None, "--pre-vote", hosts=[], parent=folder)))
         contenders = [Contender(name, cluster, hosts[3 * i:][:3]) for i, (name, cluster) in enumerate(clusters)]
         for contender in contenders:
+            contender.cluster.expect_limits("read_time", "write_time", "backlog")  # in the outages
             stack.enter_context(contender.cluster)
             contender.recover()
         for _, failure, contender in itertools.product(range(options.rounds), FAILURES, contenders):

@@ -130,6 +130,7 @@ def test_round_trip(rng, rounds):
         assert "events" in conure.watch(seen) and "compact_revision" in conure.watch(seen + 2)
         conure.call("lease/revoke", ID=max(state[1], key=lambda lease: len(state[1][lease][1])))
         change(conure, rng, rounds // 4)
+        conure.expect_limits("backups")  # the next download may begin before the node sees the end of the last
         for _ in range(6):  # abandoned downloads leave nothing open
             wait_for("a download begins", lambda: conure.open("maintenance/snapshot")).close()
         state = conure.state()

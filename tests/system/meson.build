@@ -42,6 +42,7 @@ whole = [
   'clients/test_slow',
   'clients/test_tokens',
   'clients/test_txn',
+  'clients/test_unexpected_limits',
   'cluster/test_addresses',
   'cluster/test_forged',
   'cluster/test_links',
@@ -269,7 +270,8 @@ test('forgotten_connections', find_program('cluster/forgotten_connections.py'), 
 test('slow_links_nightly', slow_links, suite: ['nightly', 'faults'], timeout: 1800, depends: binaries,
   args: [meson.project_build_root(), 'Outage', 'GreatDistance', 'Replacement'])
 
-foreach path : ['operation/in_pod', 'clients/initial_values', 'clients/undo_reach', 'clients/waiting', 'clients/wrong_scheme']
+foreach path : ['operation/in_pod', 'clients/initial_values', 'clients/undo_reach', 'clients/unexpected_limits', 'clients/waiting',
+    'clients/wrong_scheme']
   test(fs.name(path), find_program(path + '.py'), suite: 'integration', timeout: 300, depends: binaries,
     args: meson.project_build_root())
 endforeach

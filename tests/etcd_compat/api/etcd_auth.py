@@ -134,6 +134,7 @@ def check_restart(store):
 
 
 def check_limit(store):
+    store.nodes[1].expect_limits("tokens")
     root = log_in(store, "root")
     for first in range(2, 20000, 99):
         for call in [root.start("AuthUserAdd", name=f"u{i}", options={"no_password": True})
@@ -162,6 +163,7 @@ def check_status_without_login(store):
 
 def check_flood_of_logins(store):
     """One user overfills the queue of a process. Another one on the same connection is served meanwhile."""
+    store.nodes[0].expect_limits("backlog")
     log_in(store, "root").call("AuthUserAdd", name="busy", password="secret")
     client = Grpc(store.addresses[0])
     assert try_login(client, "busy", "secret") == "OK"
@@ -175,6 +177,7 @@ def check_flood_of_logins(store):
 
 def check_old_password(store):
     """It locks out only its own user. A guesser who goes on to another user gets one attempt."""
+    store.nodes[2].expect_limits("wrong_tokens")
     client = Grpc(store.addresses[2])
     names = ["nobody"] * 20 + ["busy"]  # an unknown name counts too, and needs no hash
     wait_for("the throttle", lambda: "too many wrong" in [try_login(client, name, "old") for name in names][-1])

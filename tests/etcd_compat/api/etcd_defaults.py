@@ -78,6 +78,7 @@ class Sizes(Case):
 
     def test_largest_requests(self):
         self.start()
+        self.node.expect_limits("request_size")
         for client in (self.client, Json(self.node.etcd)):
             self.check_keys(client)
             self.check_election(client)
@@ -102,6 +103,7 @@ class Sizes(Case):
     @not_on_etcd
     def test_explicit_limit(self):
         self.start("--value-bytes-max=1MiB")
+        self.node.expect_limits("request_size")
         self.put(bytes(MIB))
         self.assertRaisesRegex(grpc.RpcError, "request is too large", self.put, bytes(MIB + 1))
 

@@ -310,6 +310,7 @@ class Interruptions(Case):
 
 class Shortage(Case):
     def stall(self, count, start):
+        self.server.expect_limits("response_memory", "views")
         request = parallel_lists.GrpcList(self.server, start)
         for _ in range(count):
             self.enterContext(request.send(0))

@@ -131,6 +131,7 @@ class AtLeader(unittest.TestCase):
 
     @not_on_etcd
     def test_the_limit_of_kept_values_is_named(self):
+        CLUSTER.nodes[self.node].expect_limits("request_size")
         puts = [put(key, ignore_value=True) for key in self.fill(18, 1 << 20)][1:]
         self.assert_refused("at most 16 MiB with ignore_value", *puts)
         self.assertTrue(self.txn(*puts[1:]).succeeded)

@@ -429,6 +429,7 @@ START_TEST(test_etcd_limits_answer_as_etcd)
 {
     char key[1600] = "{\"key\":\"";
     open_node();
+    node_expect_limits(&node, "request_size");
     ck_assert_int_eq(put_many(1024, 1).status, 200);
     expect_error(put_many(1025, 1), "\"etcdserver: too many operations in txn request\"");
     expect_error(put_many(1, 1 << 20), "\"etcdserver: request is too large\"");
@@ -503,6 +504,7 @@ static const struct row full_lease_rows[] = {
 START_TEST(test_etcd_full_lease_is_no_missing_lease)
 {
     open_node();
+    node_expect_limits(&node, "lease_keys");
     ck_assert_int_eq(post("lease/grant", "{\"TTL\":3600,\"ID\":1}").status, 200);
     ck_assert_int_eq(post("lease/grant", "{\"TTL\":3600,\"ID\":2}").status, 200);
     for (unsigned first = 0; first < 262144; first += 1024)

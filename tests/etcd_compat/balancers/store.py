@@ -38,6 +38,7 @@ class Store(contextlib.ExitStack):
         for node in self.cluster.nodes:
             self.make_disk(node)
             self.callback(node.kill)  # etcd stops slowly without a quorum
+        self.cluster.expect_limits("read_time", "write_time", "backlog")  # in the outages
         self.cluster.start()
         self.followers = list(self.cluster.nodes)
         self.leader = self.followers.pop(self.cluster.leader())

@@ -42,6 +42,7 @@ def is_full(api):
 
 
 def steps(store, api, active, standby):
+    store.expect_limits("quota")
     for name in NAMESPACE, "runaway":
         kubectl("create", "namespace", name)
     kubectl("create", "deployment", "web", "--image=web", "--replicas=2")

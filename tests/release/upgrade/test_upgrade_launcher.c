@@ -73,6 +73,7 @@ static void replace_programs(const char *running, const char *installed)
     node_kill_daemon(&node, "storaged");
     NODE_WAIT(&node, status_of("GET", NULL) == 200, 5000);
     node_configure(&node, "value_bytes_max: 5\n");
+    node_expect_limits(&node, "request_size");
 }
 
 START_TEST(test_upgrade_launcher_of_the_previous_release)

@@ -44,7 +44,7 @@ void cluster_fail(const struct cluster *cluster, const char *file, int line, con
 
 void cluster_new(struct cluster *cluster, const struct cluster_options *options)
 {
-    *cluster = (struct cluster){0};
+    *cluster = (struct cluster){.expected_limits = ""};
     cluster->has_network = options->has_network && network_open();
     cluster->has_usual_ports = options->has_usual_ports && network_enter();
     cluster->has_names = options->has_names;
@@ -75,7 +75,15 @@ unsigned cluster_add(struct cluster *cluster, const char *more)
         options.http_addr = http_addr;
     }
     node_new_with(&cluster->nodes[cluster->count], &options);
+    node_expect_limits(&cluster->nodes[cluster->count], cluster->expected_limits);
     return cluster->count++;
+}
+
+void cluster_expect_limits(struct cluster *cluster, const char *names)
+{
+    cluster->expected_limits = names;
+    for (unsigned i = 0; i < cluster->count; i++)
+        node_expect_limits(&cluster->nodes[i], names);
 }
 
 void cluster_launch(struct cluster *cluster)

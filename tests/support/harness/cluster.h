@@ -30,6 +30,7 @@ struct cluster {
     bool is_isolated[CLUSTER_NODES_MAX]; /* by cluster_isolate or cluster_unplug */
     unsigned count;
     bool has_network, has_usual_ports, has_names, has_etcd;
+    const char *expected_limits;
     struct session session; /* of the test's main thread only */
     struct session pages;   /* the same for status pages, with a shorter time limit */
 };
@@ -60,6 +61,8 @@ void cluster_fail(const struct cluster *cluster, const char *file, int line, con
 void cluster_new(struct cluster *cluster, const struct cluster_options *options);
 /* Creates one more node without starting it, and returns its index. `more` as in node_options. */
 unsigned cluster_add(struct cluster *cluster, const char *more);
+/* Calls node_expect_limits for each node, also for those that are added later. */
+void cluster_expect_limits(struct cluster *cluster, const char *names);
 /* Starts all nodes, each with its own cluster, and waits until they are ready. */
 void cluster_launch(struct cluster *cluster);
 /* The same, then adds all nodes to one cluster, and waits until all are voters and know the

@@ -1,5 +1,6 @@
 #include "tests/support/harness/node.h"
 
+#include "tests/support/harness/limit_check.h"
 #include "tests/support/lib/ports.h"
 
 #include <arpa/inet.h>
@@ -154,7 +155,7 @@ void node_wipe(const struct node *node)
 void node_new_with(struct node *node, const struct node_options *options)
 {
     const char *host = options->host ? options->host : "127.0.0.1";
-    *node = (struct node){.folder = "/tmp/conure-node-XXXXXX"};
+    *node = (struct node){.folder = "/tmp/conure-node-XXXXXX", .expected_limits = ""};
     ck_assert_ptr_nonnull(mkdtemp(node->folder));
     snprintf(node->id, sizeof(node->id), "%s", options->id ? options->id : "node1");
     node->namespace_fd = options->namespace_fd;
@@ -225,6 +226,11 @@ bool node_has_ended(struct node *node)
     if (node->pid && waitpid(node->pid, &status, WNOHANG) == node->pid)
         node->pid = 0;
     return node->pid == 0;
+}
+
+void node_expect_limits(struct node *node, const char *names)
+{
+    node->expected_limits = names;
 }
 
 void node_launch(struct node *node)
@@ -399,6 +405,7 @@ void node_free(struct node *node)
         node_print_log(node, 60);
         ck_abort_msg("%s contains the report of a sanitizer", node->log);
     }
+    limit_check(node->id, node->log, node->expected_limits);
     if (getenv("CONURE_KEEP"))
         fprintf(stderr, "%s: %s\n", node->id, node->folder);
     else

@@ -32,6 +32,7 @@ struct node {
     pid_t pid;                          /* of conure-launch; 0: not running */
     pid_t frozen[1 + NODE_DAEMONS_MAX]; /* stopped by node_freeze; 0: none */
     uint64_t killed_ms;                 /* when node_kill_all or node_kill_daemons last killed it */
+    const char *expected_limits;        /* see node_expect_limits */
 };
 
 /* How a node differs from the default. Zeros select the default in the comment. */
@@ -75,6 +76,9 @@ void node_configure(const struct node *node, const char *more);
 void node_write_key(const struct node *node, const char *lines);
 /* Deletes the whole data directory, as if the disk had been replaced. The node must not run. */
 void node_wipe(const struct node *node);
+/* Names the limits that the test provokes, separated by spaces, in place of earlier ones. node_free
+ * fails the test if the node has reached any other (limit_check.h). The text is not copied. */
+void node_expect_limits(struct node *node, const char *names);
 /* Starts conure-launch. */
 void node_launch(struct node *node);
 /* The same, and waits until /readyz answers 200. */

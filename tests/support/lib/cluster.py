@@ -1,4 +1,5 @@
 """Clusters of ConureDB or of etcd. Methods take and return the index of a node in `nodes`."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -26,6 +27,7 @@ class Cluster(Service):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{self.name}-", dir=parent))
         self.ports = ports or (free_ports(3) if len(set(hosts)) > 1 else None)
         self.pki, self.nodes = options.get("pki"), []
+        self.expected_limits = set()
         if has_key:
             options["cluster_key_file"] = new_secret(build, "key", self.folder / "key")
         for host in hosts:
@@ -35,7 +37,14 @@ class Cluster(Service):
         """Returns a further node, which joins the first one when it is started."""
         options = {"name": f"n{len(self.nodes)}", "folder": self.folder} | self.options | options
         self.nodes.append(self.make_node(*self.flags, *flags, **options))
+        self.nodes[-1].expect_limits(*self.expected_limits)
         return self.nodes[-1]
+
+    def expect_limits(self, *names):
+        """For each node, also for those that are added later."""
+        self.expected_limits.update(names)
+        for node in self.nodes:
+            node.expect_limits(*names)
 
     def make_node(self, *flags, **options):
         return Node(self.build, *flags, **{"seeds": self.nodes[0].url if self.nodes else None} | options)
@@ -49,9 +58,10 @@ class Cluster(Service):
 
     def close(self):
         stop_all(self.nodes)
-        for node in self.nodes:
-            node.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        with contextlib.ExitStack() as steps:  # all of them run, also if a node has reached a limit
+            steps.callback(shutil.rmtree, self.folder, ignore_errors=True)
+            for node in reversed(self.nodes):
+                steps.callback(node.close)
 
     def processes(self):
         return self.nodes

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+from support.lib.limit_check import LimitCheck, check_limits
 from support.lib.timing import wait_for
 
 LOG_LINES = 40
@@ -81,6 +82,7 @@ class Process(Service):
         self.owns_folder = folder is None
         self.folder = pathlib.Path(folder or tempfile.mkdtemp(prefix="conure-"))
         self.log, self.child = self.folder / f"{name}.log", None
+        self.limit_check = LimitCheck(name)
 
     def command(self):
         return self.words
@@ -94,8 +96,13 @@ class Process(Service):
     def processes(self):
         return [self]
 
+    def expect_limits(self, *names):
+        """Any other limit that the node reaches fails the test when the node is closed."""
+        self.limit_check.expected.update(names)
+
     def spawn(self, **options):
         """Does not wait. The options are those of subprocess.Popen."""
+        self.limit_check.follow(self.log)
         with open(self.log, "a") as log:
             self.child = subprocess.Popen([*self.prefix, *self.command()], stderr=log, start_new_session=True,
                                           **{"stdout": log, "env": self.variables(), **options})
@@ -129,6 +136,15 @@ class Process(Service):
     def output(self):
         return self.log.read_text(errors="replace") if self.log.exists() else ""
 
+    def save_piped_lines(self):
+        """Before a kill: appends to the log what the front ends have written, but the launcher has not yet copied."""
+        for pid in self.pids("conure-httpd") | self.pids("conure-etcdd"):
+            pipe = pathlib.Path(f"/proc/{pid}/fd/2")
+            with contextlib.suppress(OSError), open(self.log, "ab") as log:
+                if pipe.is_fifo():
+                    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as lines:
+                        log.write(lines.read() or b"")
+
     def kill(self):
         """A crash of all its processes. Returns when they have released their ports and locks."""
         if not self.is_running():
@@ -139,6 +155,7 @@ class Process(Service):
             with contextlib.suppress(ProcessLookupError):
                 exits.append(os.pidfd_open(pid))
         send(pids, signal.SIGSTOP)  # so that none reacts to the end of another
+        self.save_piped_lines()
         send(reversed(pids), signal.SIGKILL)  # parents last, because the kernel continues stopped orphans
         for descriptor in exits:
             poll = select.poll()
@@ -156,6 +173,7 @@ class Process(Service):
             OPEN.remove(self)
         if self.owns_folder:
             shutil.rmtree(self.folder, ignore_errors=True)
+        check_limits([self.limit_check])
 
 
 def stop_all(processes):
@@ -174,7 +192,11 @@ def end_test(number=None, _=None, owner=os.getpid()):
     if os.getpid() == owner:
         print_logs(OPEN)
         while OPEN:
-            send(OPEN.pop().pids(), signal.SIGKILL)
+            process = OPEN.pop()
+            pids = process.pids()
+            send(pids, signal.SIGSTOP)
+            process.save_piped_lines()
+            send(pids, signal.SIGKILL)
     if number:
         raise KeyboardInterrupt("terminated")
 

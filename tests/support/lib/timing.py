@@ -21,5 +21,9 @@ def wait_for(what, condition):
     raise RuntimeError(f"{what}: not within {PATIENCE_S} s") from error
 
 
+def enforces_bounds() -> bool:
+    return os.environ.get("CONURE_BENCH") == "1"
+
+
 def exceeds(measured: float, bound: float) -> bool:
-    return os.environ.get("CONURE_BENCH") == "1" and measured > bound
+    return enforces_bounds() and measured > bound

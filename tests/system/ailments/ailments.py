@@ -41,6 +41,7 @@ def failed_disk(scene, is_dead):
 def full_disk(scene, fills_log):
     """Another program also takes all space that becomes free. The log has some reserved, which can be used up too."""
     path = scene.patient.data / "filler"
+    scene.cluster.expect_limits("disk_space")  # the other nodes forward writes to a leader
 
     def fill():
         for size in 1 << 24, 1 << 18, 1 << 12:

@@ -16,6 +16,7 @@ import time
 from ailments import ROWS
 from clients import Go, Http, Shell, ask, in_background
 from scene import Scene
+from support.lib.limit_check import check_limits
 from support.lib.node import output_of
 from support.lib.process import OPEN
 from support.lib.timing import wait_for
@@ -107,6 +108,7 @@ def main(build, folder):
     clients = [kind(scene.nodes) for kind in ([Go] if scene.is_etcd else [Go, Shell, Http])]
     try:
         treat(scene, clients, ROWS[name], result)
+        check_limits()
     except Exception as error:
         result["error"] = str(error)
         raise

@@ -21,6 +21,7 @@ from case import CLEAN_S, losses_of, print_disturbances
 from clients import Go, in_background
 from scene import Scene
 from slow_syncs import SlowSyncs, host_of
+from support.lib.limit_check import check_limits
 from support.lib.node import output_of
 from support.lib.process import OPEN
 from support.lib.timing import wait_for
@@ -157,6 +158,7 @@ def run_cell(scene, folder, seed, affected, disturbance):
     result = {"error": "interrupted"}
     try:
         result = measure(scene, clients, disturbance)
+        check_limits()
     except Exception as error:
         result = {"error": str(error)}
         raise

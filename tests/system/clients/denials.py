@@ -85,6 +85,7 @@ class Tokens(Case):
                                  self.ask("GET", "/metrics", token)[1])[1])
 
         token = self.shell("token", "create", "a", "--all")
+        self.node.expect_limits("wrong_tokens")
         began, before = time.monotonic(), rounds()
         statuses = {status for status, _ in self.pool.map(lambda _: self.ask("GET", "/kv/a", WRONG_TOKEN), range(800))}
         count = rounds() - before

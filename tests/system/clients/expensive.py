@@ -96,6 +96,7 @@ class Results(ThreeNodes):
         return response
 
     def test_repeated_requests_take_effect_once(self):
+        self.cluster.nodes[self.follower].expect_limits("request_size")
         lease = self.client.call("LeaseGrant", TTL=600).ID
         fill(self.client, b"a/", 20_000, lease=lease)
         fill(self.client, b"b/", 5000)

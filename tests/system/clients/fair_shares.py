@@ -45,9 +45,11 @@ class Connections(NodeTest):
         self.fail("there is no limit")
 
     def fill(self):
+        self.node.expect_limits("address_connections", "connections")
         self.assertEqual([self.take_all(f"127.0.1.{number}") for number in range(1, 5)], [48, 12, 3, 0])
 
     def test_client_that_holds_most_is_refused_first(self):
+        self.node.expect_limits("address_connections")
         self.assertEqual(self.take_all(OTHER), 48)
         self.assertEqual(self.ask(self.http, WATCH, OTHER), (429, "address_connections"))
         self.assertEqual(self.ask(self.etcd, head("GET /health"), OTHER), (200, None))
@@ -133,6 +135,7 @@ class Limit(unittest.TestCase):
     def test_reserve_with_tls(self):
         pki = Pki(self.enterContext(tempfile.TemporaryDirectory()), ["127.0.0.1"])
         with Node(BUILD, pki=pki, connections_max=32) as node:
+            node.expect_limits("address_connections", "request_time")  # its connections send nothing
             for _ in range(32 + 2 * RESERVE):
                 self.enterContext(socket.create_connection(("127.0.0.1", port_of(node.http))))
             self.assertEqual(node.ask("GET", "/livez").strip(), "OK")
@@ -145,6 +148,7 @@ class Pools(NodeTest):
             self.assertEqual(self.send(self.http, WATCH).recv(12), b"HTTP/1.1 200")
 
     def test_streams(self):
+        self.node.expect_limits("streams")
         for _ in range(4):
             client = Http2(self.send(self.etcd), 0)
             for _ in range(16384):
@@ -158,6 +162,7 @@ class Pools(NodeTest):
         self.assertEqual(self.counts()["streams"], 1)
 
     def test_etcd_watches(self):
+        self.node.expect_limits("watches")
         client = Http2(self.send(self.etcd), 1 << 30)
         create = b"\0\0\0\0\5\x0a\3\x0a\1a"
         for count in [1024] * 128 + [1]:

@@ -36,6 +36,7 @@ class Retries(SmallDisk):
 
         disk = self.disk()
         self.node, = self.start(disk)
+        self.node.expect_limits("disk_space")
         self.filler, self.filling = f"{disk}/filler", self.enterContext(contextlib.ExitStack())
         fill(self.node, keys, 1500)
         lease = grant(self.node)

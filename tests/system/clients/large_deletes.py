@@ -221,6 +221,7 @@ class Atomic(Case):
 class Limits(Case):
     def test_errors_name_the_limit_and_the_shell_exceeds_it(self):
         node, = self.start(None)
+        node.expect_limits("request_size")
         lease = grant(node)
         fill(node, names(LIMIT), 0, lease=lease)
         full, many = f"a lease holds at most {LIMIT} keys", f"a request deletes at most {LIMIT} keys"
@@ -290,6 +291,7 @@ class FullDisk(SmallDisk):
     def check(self, nodes, disk):
         """Each leaf has a key of the lease, so deleting all at once would copy the whole file."""
         node, keys = nodes[0], names(40000)
+        node.expect_limits("request_size", "disk_space")
 
         def is_durable():
             status = nodes[-1].status()
@@ -362,6 +364,7 @@ class Memory(Case):
         self.assertEqual(self.figure("memory.oom_control", "oom_kill"), 0)
 
     def delete_largest_range(self, node, limit, text):
+        node.expect_limits("request_size")
         keys = names(limit + 1, self.KEY_BYTES)
         fill(node, keys, self.VALUE_BYTES)
         self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, text)
@@ -382,6 +385,7 @@ class SmallMemory(Memory):
     def test_largest_revocation_and_a_larger_expiry(self):
         """The keys of the two leases share their leaves."""
         node, = self.start_limited(256)
+        node.expect_limits("request_size")
         keys, scattered, rest = names(2 * self.DELETED, self.KEY_BYTES), grant(node), grant(node, "3s")
         with renewing(node, rest):
             fill(node, keys, self.VALUE_BYTES, lease=rest)
@@ -429,6 +433,7 @@ class SmallMemory(Memory):
 
     def test_small_store_keeps_the_limit(self):
         node, = self.start_limited(256)
+        node.expect_limits("request_size")  # until the node has a sample of the store's size
         lease = grant(node)
         fill(node, names(self.DELETED + 1), 10, lease=lease)
         wait_for("a sample", lambda: ask(node, "DELETE", f"/leases/{lease}")[0] == 200)
@@ -436,6 +441,7 @@ class SmallMemory(Memory):
 
     def test_member_that_is_down_counts(self):
         leader, _, small = self.start_limited(256, larger_nodes=2)
+        leader.expect_limits("request_size")
         wait_for("a sample of each", lambda: all(member["samples"] for member in lines(leader, "/nodes")[0]["members"]))
         small.stop()
         fill(leader, names(self.DELETED + 1, self.KEY_BYTES), 0)
@@ -463,6 +469,7 @@ class Upgrade(Memory):
 
     def test_both_releases_decide_alike(self):
         nodes = self.start_limited(256, larger_nodes=2, release=os.environ["CONURE_PREVIOUS"])
+        self.cluster.expect_limits("request_size")
         nodes[0].stop()
         nodes[0].release = None
         nodes[0].start().shell("wait")

@@ -140,6 +140,7 @@ class Visibility(NodeTest):
         wait_for("the log", lambda: not limit or self.log_lines(limit))
 
     def test_single_requests(self):
+        self.node.expect_limits("header_size", "request_size", "request_time")
         key, huge = "k" * 1025, f"Content-Length: {17 * MIB}"
         rows = [
             (None, 404, self.http, head("GET /kv/missing")),
@@ -161,6 +162,7 @@ class Visibility(NodeTest):
                 self.expect(*row)
 
     def test_too_many_at_once(self):
+        self.node.expect_limits("backups", "lock_waits")
         fill(self.node, "k", 8, MIB)  # so that backups do not end
         self.ask(self.http, head("POST /locks/a?ttl=5m"))
         for _ in range(2):
@@ -175,6 +177,7 @@ class Visibility(NodeTest):
         wait_for("the wait of another client", lambda: self.figure("lock_waits") == 1025)
 
     def test_keys_of_a_lease(self):
+        self.node.expect_limits("lease_keys")
         puts = [{"key": b64(str(i)), "lease": 7} for i in range(262145)]
         self.expect(None, 200, self.etcd, post("/v3/lease/grant", {"ID": 7, "TTL": 300}))
         for first in range(1, len(puts), 1024):
@@ -183,6 +186,7 @@ class Visibility(NodeTest):
         self.expect("lease_keys", 429, self.etcd, post("/v3/kv/put", puts[0]))
 
     def test_request_memory(self):
+        self.node.expect_limits("request_memory")
         request = head("PUT /kv/a", f"Content-Length: {16 * MIB}")
         for _ in range(8):
             self.send(self.http, request + bytes(16 * MIB - 1))
@@ -191,6 +195,7 @@ class Visibility(NodeTest):
         self.expect(None, 200, self.http, request + bytes(16 * MIB), OTHER)
 
     def test_http2(self):
+        self.node.expect_limits("streams", "frames")
         client = Http2(self.send(self.etcd), 0)
         for _ in range(16385):
             client.call(RANGE)
@@ -201,6 +206,7 @@ class Visibility(NodeTest):
         self.assertEqual(self.counts(), {"streams": 1, "frames": 1})
 
     def test_log_is_rate_limited(self):
+        self.node.expect_limits("request_size")
         for _ in range(20):
             self.expect("request_size", 413, self.http, head("GET /kv/" + "k" * 1025))
         self.assertEqual(self.log_lines("request_size"), 1)
@@ -260,6 +266,7 @@ class BackPressure(NodeTest):
             reading.result()
 
     def test_unread_http1_responses_have_a_common_limit(self):
+        self.node.expect_limits("response_memory")
         with self.slow_readers(60) as begun:
             # /metrics waits while the account is exceeded, so the gauge alone would never show that.
             wait_for("waiting requests", lambda: len(begun) + self.figure("response_waits") == 60)
@@ -271,6 +278,7 @@ class BackPressure(NodeTest):
         wait_for("a disconnect", lambda: self.counts()["response_memory"])
 
     def test_stopped_watchers_lose_their_memory_when_it_is_short(self):
+        self.node.expect_limits("response_memory")
         stopped = [self.send(self.http, head("GET /watch?prefix=k")) for _ in range(16)]
         for each in stopped:
             self.assertEqual(each.recv(12), b"HTTP/1.1 200")
@@ -280,6 +288,7 @@ class BackPressure(NodeTest):
         self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
 
     def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
+        self.node.expect_limits("response_memory")
         with self.slow_readers(16) as begun:
             wait_for("all responses of httpd", lambda: len(begun) == 16)
             client = Http2(self.send(self.etcd), 1 << 30)
@@ -289,6 +298,7 @@ class BackPressure(NodeTest):
         self.assertGreater(client.received[call], 8 * MIB)
 
     def pile_up(self, frames):
+        self.node.expect_limits("stream_backlog", "response_memory")
         client = Http2(self.send(self.etcd), 0)
         client.sync()
         client.send(SETTINGS, 1, 0, b"")

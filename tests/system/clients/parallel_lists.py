@@ -247,6 +247,8 @@ def problems(server, options):
     large_list = PROTOCOLS[options.protocol](server, LARGE)
     counted, length = count_keys(large_list, options.seconds)
     assert counted == keys and length > keys * options.value_bytes, f"a list alone has {counted} keys, {length} bytes"
+    if options.stalled:  # which limit ends them depends on how long the readers need
+        server.expect_limits("response_memory", "views", "view_age", "send_time", "ping_time")
     outputs, small = run_clients(server, large_list, options)
     peak = peak_mib(server)
     print(f"peak RSS of the front ends: {peak} MiB")

@@ -337,6 +337,7 @@ class Sizes(Case):
         self.assertEqual(self.values(), numbered(10000))
 
     def test_node_limits(self):
+        self.node.expect_limits("request_size")
         longest = "k" * (100 - len(self.prefix))
         self.write({**numbered(1025), longest: b"", longest + "1": b"", longest + "22": b""})
         errors = self.push(status=1).stderr

@@ -414,6 +414,7 @@ static void add_many(char byte, size_t count)
 START_TEST(test_corpus_limits)
 {
     corpus_begin();
+    node_expect_limits(&node, "header_size request_size");
     begin("PUT /kv/outer?");
     add_many('a', 70000);
     add_text(" HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n");

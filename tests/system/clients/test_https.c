@@ -79,6 +79,7 @@ END_TEST
 START_TEST(test_https_refuses_readably)
 {
     start(NULL);
+    node_expect_limits(&node, "request_size");
     TYPES(0, "head -c 3000000 /dev/zero | %s/kv/a",
           curl("-X PUT -H 'Transfer-Encoding: chunked' --data-binary @-"));
     ck_assert_ptr_nonnull(strstr(output, "the value is larger than the limit"));

@@ -149,6 +149,7 @@ START_TEST(test_node_limits_hold_to_the_byte)
     struct node node;
     static char value[VALUE_MAX + 1], key[KEY_MAX + 1], target[KEY_MAX + 64];
     node_new(&node, "value_bytes_max: 16MiB\n");
+    node_expect_limits(&node, "request_size");
     node_start(&node);
     struct client *client = client_new(node.url, 30000);
     for (unsigned i = 0; i < sizeof(value); i++)
@@ -208,6 +209,7 @@ START_TEST(test_node_stores_typical_requests_of_curl)
     struct node node;
     char arguments[256], output[1024];
     node_new(&node, "value_bytes_max: 100\n");
+    node_expect_limits(&node, "request_size");
     node_start(&node);
     ck_assert_int_eq(run_command(output, sizeof(output),
                                  "cd %s && printf 'two\\nlines\\n' > file && "
@@ -239,6 +241,7 @@ START_TEST(test_node_reload_applies_what_it_can)
 {
     struct node node;
     node_new(&node, NULL);
+    node_expect_limits(&node, "request_size");
     node_start(&node);
     struct client *client = client_new(node.url, 10000);
     pid_t httpd = node_daemon_pid(&node, "httpd"), raftd = node_daemon_pid(&node, "raftd");

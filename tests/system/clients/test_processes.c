@@ -97,6 +97,7 @@ START_TEST(test_processes_count_wrong_tokens_together)
 {
     unsigned refused = 0;
     open_node();
+    node_expect_limits(&node, "wrong_tokens");
     for (unsigned i = 0; i < 2 * CLIENTS; i++) {
         int status = ask(i % CLIENTS, "GET", "/kv/a", NULL,
                          "Authorization: Bearer conure_x_"
@@ -119,6 +120,7 @@ START_TEST(test_processes_limit_the_connections_of_an_address)
     char answer[16];
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
     node_new(&node, "http_processes: 4\n");
+    node_expect_limits(&node, "address_connections");
     node_start(&node);
     for (unsigned i = 0; i < OF_ONE + 8; i++) {
         connections[i] = raw_connect(&node, 0);

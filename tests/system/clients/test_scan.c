@@ -233,6 +233,7 @@ START_TEST(test_scan_slow_readers_do_not_delay_others)
     int fds[READERS];
     char last[1024];
     node_new(&node, NULL);
+    node_expect_limits(&node, "response_memory views");
     node_start(&node);
     struct client *client = client_new(node.url, 30000);
     fill_large(client);

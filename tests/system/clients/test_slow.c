@@ -168,6 +168,7 @@ static void open_all(void)
 START_TEST(test_slow_connections_are_closed_and_do_not_delay_others)
 {
     node_new(&node, NULL);
+    node_expect_limits(&node, "request_time");
     node_start(&node);
     struct client *client = client_new(node.url, 10000);
     ck_assert_int_eq(client_do(client, "PUT", "/kv/normal", "v", 1, NULL).status, 200);
@@ -232,6 +233,7 @@ START_TEST(test_slow_connections_over_a_limit_get_the_reason)
     int open[CAP];
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0); /* the daemons inherit it */
     node_new(&node, NULL);
+    node_expect_limits(&node, "address_connections connections");
     node_start(&node);
     for (unsigned i = 0; i < CAP; i++) {
         open[i] = raw_connect_from(&node, i < CAP_OF_ONE ? 2 : 10 + i, 0);
@@ -295,6 +297,7 @@ START_TEST(test_slow_ipv6_network_has_one_limit)
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0); /* the daemons inherit it */
     node_new_with(&node, &(struct node_options){
                              .http_port = 8081, .http_addr = ":8081", .more = "insecure: true\n"});
+    node_expect_limits(&node, "address_connections");
     node_start(&node);
     for (unsigned i = 0; i < CAP_OF_ONE; i++)
         expect_served(connect_v6(hosts[i % 2], hosts[0]));
@@ -310,6 +313,7 @@ START_TEST(test_slow_endless_chunk_line_uses_no_cpu)
 {
     static char line[60001];
     node_new(&node, NULL);
+    node_expect_limits(&node, "request_size");
     node_start(&node);
     memset(line, 'a', sizeof(line) - 1);
     int fd = raw_connect(&node, 0);
@@ -353,6 +357,7 @@ START_TEST(test_slow_bodies_take_space_only_when_they_arrive)
     static char body[2 * BODY_BYTES];
     int fds[BODIES];
     node_new(&node, "value_bytes_max: 2MiB\n");
+    node_expect_limits(&node, "request_memory");
     node_start(&node);
     struct client *client = client_new(node.url, 10000);
     for (unsigned i = 0; i < BODIES; i++) {

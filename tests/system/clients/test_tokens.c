@@ -103,6 +103,7 @@ START_TEST(test_tokens_deleted_ones_write_nothing)
     char admin[256];
     pthread_attr_t small;
     cluster_make(&cluster, &(struct cluster_options){.count = NODES});
+    cluster_expect_limits(&cluster, "wrong_tokens");
     create_token(1, "admin --all", admin);
     create_token(2, "victim --write w/", victim);
     CLUSTER_WAIT(&cluster, status_by(0, "PUT", "/kv/w/0", "v", victim) == 200, 10000);
@@ -389,6 +390,7 @@ START_TEST(test_tokens_wrong_ones_do_not_slow_down_other_clients)
     char output[8192], header[256];
     pthread_t thread;
     node_new(&guessed, NULL);
+    node_expect_limits(&guessed, "wrong_tokens");
     node_start(&guessed);
     int code = run_command(output, sizeof(output), "%s --data-dir %s token create admin --all",
                            binary("conure-repl"), guessed.data);

@@ -46,6 +46,7 @@ static char large[1100000];
 START_TEST(test_txn_statuses_and_results)
 {
     node_new(&node, NULL);
+    node_expect_limits(&node, "request_size");
     node_start(&node);
     struct client *client = client_new(node.url, 10000);
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
@@ -76,6 +77,7 @@ END_TEST
 START_TEST(test_txn_of_1024_operations)
 {
     node_new(&node, NULL);
+    node_expect_limits(&node, "request_size");
     node_start(&node);
     struct client *client = client_new(node.url, 30000);
     for (unsigned count = 1024; count <= 1025; count++) {

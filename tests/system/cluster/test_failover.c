@@ -126,6 +126,7 @@ START_TEST(test_failover_of_a_leader_whose_large_packets_are_lost)
     static struct cluster cluster;
     static char value[4096];
     cluster_make(&cluster, &(struct cluster_options){.count = 3, .has_network = true});
+    cluster_expect_limits(&cluster, "write_time");
     unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
     unsigned via = (leader + 1) % 3;
     memset(value, 'v', sizeof(value) - 1);

@@ -66,6 +66,7 @@ START_TEST(test_leader_with_a_full_disk_hands_over)
 {
     static struct cluster cluster;
     cluster_new(&cluster, &(struct cluster_options){.count = 3});
+    cluster_expect_limits(&cluster, "disk_space");
     if (!mount_disks(&cluster)) {
         printf("skipped: cannot mount a tmpfs: %s\n", strerror(errno));
         return;

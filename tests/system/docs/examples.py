@@ -27,6 +27,7 @@ import sys
 import tempfile
 import time
 
+from support.lib.limit_check import LimitCheck
 from system.docs import procedures
 
 COMMAND_SECONDS_MAX = 30
@@ -34,6 +35,7 @@ START_SECONDS_MAX = 120
 # By default, etcdctl allows 2 s for a login, which is too little for bcrypt on a busy machine. It reads the variable
 # for the second flag too late.
 PATIENT_ETCDCTL = 'etcdctl() { command etcdctl --dial-timeout=25s --command-timeout=25s "$@"; }\n'
+EXPECTED_LIMITS = {"limits.md": ["request_size"]}  # that the examples of a page provoke
 PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
 EVENT = re.compile(r" *<!-- test: (.*) -->")
 FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B)?"
@@ -99,11 +101,12 @@ def node_flags(document):
         return "".join(re.findall(r"^sh deploy/run\.sh([^#\n]*)", page.read(), re.MULTILINE)[:1]).split()
 
 
-def start_node(build, folder, flags=()):
+def start_node(build, folder, flags=(), expected_limits=()):
     with open(os.path.join(folder, ".curlrc"), "w", encoding="utf-8") as settings:
         settings.write("silent\nshow-error\n")  # as on a terminal: no progress meter
     os.symlink(os.path.abspath(build), os.path.join(folder, "build"))
     log = open(os.path.join(folder, "node.log"), "wb")
+    LimitCheck("the node", expected_limits).follow(log.name)
     subprocess.Popen(["build/conure-launch", *flags], cwd=folder, stdout=log, stderr=log)
     until = time.monotonic() + START_SECONDS_MAX
     while "OK" not in run("curl -s localhost:8081/readyz", folder):
@@ -150,7 +153,7 @@ def without_init(document, sections):
 def check(build, document, rewrite, folder, site=None, sections=None):
     parts = without_init(document, sections) if sections else split(document)
     if any(part.prompt == "$" for part in parts):
-        start_node(build, folder, node_flags(document))
+        start_node(build, folder, node_flags(document), EXPECTED_LIMITS.get(os.path.basename(document), []))
     failed, count, text, compare = 0, 0, [], matches
     for prompt, command, lines in parts:
         if prompt is None:

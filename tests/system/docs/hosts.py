@@ -13,6 +13,7 @@ import tempfile
 from pathlib import Path
 
 from support.lib import servers
+from support.lib.limit_check import LimitCheck
 from support.lib.timing import PATIENCE_S, wait_for
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "spare": "10.0.0.4", "web": "10.0.0.5",
@@ -63,6 +64,8 @@ class Host:
         self.first = subprocess.Popen(boot, cwd=folder, stdout=subprocess.PIPE, umask=0o022)
         if self.first.stdout.readline() != b"booted\n":
             raise RuntimeError(f"{name} did not boot")
+        self.limit_check = LimitCheck(name)
+        self.limit_check.follow(self.disk / "var/log/conuredb.log")
         self.enter = ["nsenter", f"--target={self.first.pid}", *NAMESPACES, "--root", "--wd"]  # stays in a chroot
         (folder / f"{self.address}.pid").write_text(str(self.first.pid))  # for the stand-in of ssh
         mac = "02:00:" + socket.inet_aton(self.address).hex(":")  # a successor has the same, so no ARP cache is stale

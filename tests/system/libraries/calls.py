@@ -95,6 +95,7 @@ class Keys(Secure):
         self.assertEqual(self.lease_of(self.key)["ttl_s"], 500)
 
     def test_largest_value(self):
+        self.node.expect_limits("request_size")
         value = "x" * 2**20
         self.db.put(self.key, value)
         self.assertEqual(self.db.txn([], [{"get": {"key": self.key}}], [])["entries"][0]["value"], value)
@@ -313,7 +314,7 @@ class Locks(Secure):
 
     def test_waiter_keeps_its_place_and_leaves_a_failed_node(self):
         self.db.lock(self.key)
-        relay, spare = (self.enterContext(Relay(self.node.url)) for _ in "12")
+        relay, spare = self.stalling_relay(), self.enterContext(Relay(self.node.url))
         first = self.client(relay, spare)
         first.send("lock", self.key, ttl=5000)
         lease, = wait_for("it waits", lambda: self.state()["queue"])
@@ -340,7 +341,7 @@ class Locks(Secure):
         owner.check()
 
     def test_check_fails_without_renewals(self):
-        relay = self.enterContext(Relay(self.node.url))
+        relay = self.stalling_relay()
         owner = self.client(relay)
         fence = owner.lock(self.key, ttl=2)["fence"]
         relay.stall()

@@ -14,6 +14,7 @@ import unittest
 
 from support.lib.node import Node
 from support.lib.pki import Pki
+from support.lib.relay import Relay
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 from system.libraries.languages import LANGUAGES, WITHOUT_CAS, Driver, Failure
@@ -78,6 +79,11 @@ class Secure(Case):
 
     def client(self, *servers, **options):
         return self.driver(*servers or [self.node], **{"token": self.token, "ca": PKI.ca} | options)
+
+    def stalling_relay(self):
+        """For a case in which the relay stalls or vanishes, so that the TLS handshakes of new connections time out."""
+        self.node.expect_limits("request_time")
+        return self.enterContext(Relay(self.node.url))
 
     def setUp(self):
         self.key = f"app/{self._testMethodName}"

@@ -182,7 +182,7 @@ class JavaScript(Secure):
                      CONURE_SERVERS=self.server(lambda _: (418, {})).url, NAMED=self.node.url, token=self.token)
 
     def test_signal_ends_each_call(self):
-        silent = self.enterContext(Relay(self.node.url))
+        silent = self.stalling_relay()
         silent.stall()
         self.assertEqual(self.program("""
             const stop = new AbortController(), options = {signal: stop.signal}, reason = new Error('gone');

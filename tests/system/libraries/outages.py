@@ -23,7 +23,7 @@ def outcomes(db, count):
 class Deadlines(Secure):
     def test_each_call(self):
         """Without its deadline, a call would outlast the test's patience."""
-        relay = self.enterContext(Relay(self.node.url))
+        relay = self.stalling_relay()
         relay.stall()
         key = self.key
         calls = [("get", key), ("put", key, ""), ("delete", key), ("delete_prefix", key), ("scan", key),
@@ -53,13 +53,13 @@ class Deadlines(Secure):
         self.assertEqual((db.change(), relay.connections), ({self.key: "1"}, 1))
 
     def test_calls_that_are_shorter_than_the_timeout_leave_a_silent_node(self):
-        silent = self.enterContext(Relay(self.node.url))
+        silent = self.stalling_relay()
         silent.stall()
         db = self.client(silent, self.node, timeout=1, deadline=0.5)
         wait_for("a call succeeds", lambda: db.many(1, "get", self.key) or db.change() == "ok")
 
     def test_release_goes_on_afterwards(self):
-        relay = self.enterContext(Relay(self.node.url))
+        relay = self.stalling_relay()
         db = self.client(relay, timeout=1)
         db.lock(self.key, ttl=5000, deadline=2)
         relay.stall()
@@ -69,7 +69,7 @@ class Deadlines(Secure):
         self.db.lock(self.key)
 
     def test_lock_that_is_granted_afterwards_is_released(self):
-        relay = self.enterContext(Relay(self.node.url))
+        relay = self.stalling_relay()
         db = self.client(relay, timeout=PATIENCE_S)
         for wait in 0, 10:
             db.get(self.key)

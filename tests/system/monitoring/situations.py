@@ -86,18 +86,22 @@ class Scene:
             self.slow_down(node, "600ms")
             node.wait_until_ready()
 
-    def one_disk_full(self):
-        take_space(self.follower.data)
-
-    def two_disks_full(self):
-        take_space(self.follower.data)
-        take_space(self.leader.data)
-
-    def all_disks_full(self):
-        for node in self.nodes:
+    def fill_disks(self, *nodes):
+        self.cluster.expect_limits("disk_space")
+        for node in nodes:
             take_space(node.data)
 
+    def one_disk_full(self):
+        self.fill_disks(self.follower)
+
+    def two_disks_full(self):
+        self.fill_disks(self.follower, self.leader)
+
+    def all_disks_full(self):
+        self.fill_disks(*self.nodes)
+
     def quota(self):
+        self.cluster.expect_limits("quota")
         for number in range(QUOTA_MIB * 2):
             with contextlib.suppress(OSError):
                 self.leader.put(f"large/{number}", bytes(1 << 20))

@@ -46,6 +46,7 @@ def fill(node, key="app/jobs/all", size=QUOTA):
 class OneNode(unittest.TestCase):
     def setUp(self):
         self.node = self.enterContext(Node(BUILD, quota=QUOTA, source="file"))
+        self.node.expect_limits("quota")
         self.etcd = Grpc(self.node.etcd)
 
     def assert_no_space(self, method, **fields):
@@ -199,6 +200,7 @@ class ThreeNodes(unittest.TestCase):
             return next(i for i in range(QUOTA // 1000 + 9) if decided_put(node, f"{writer}/{i}", 1000) == 507)
 
         cluster = self.enterContext(Cluster(BUILD, quota=QUOTA, follower_mode="forward", has_etcd=False))
+        cluster.expect_limits("quota")
         with concurrent.futures.ThreadPoolExecutor(6) as pool:
             self.assertGreaterEqual(sum(pool.map(run_away, range(6))), QUOTA // 1005)
         new = cluster.add(host=cluster.hosts[0]).start()

@@ -52,6 +52,7 @@ class Addresses(Case):
 
     def test_the_end_of_the_map_is_a_full_disk(self):
         node = self.start(with_addresses(2048 * MIB))
+        node.expect_limits("disk_space")
         value, store = b"v" * MIB, node.data / "store/conure.db"
         for count in range(512):
             status, body = request(node.http, f"PUT /kv/{count}", body=value)

@@ -15,6 +15,7 @@ static void run_chaos(const struct cluster_options *options, unsigned faults_max
 {
     static struct cluster cluster;
     cluster_make(&cluster, options);
+    cluster_expect_limits(&cluster, "read_time write_time backlog");
     chaos_run(&cluster, faults_max, ms_max);
     cluster_free(&cluster);
 }

@@ -107,7 +107,7 @@ START_TEST(test_doctor_stores_and_reads_without_traces)
     node_start(&node);
     expect(&node, 0, "it serves clients: a write took");
     expect_no_change(&node);
-    node_configure(&node, "http_hosts: [kv.example.com]\n");
+    node_configure(&node, "key_bytes_max: 5\nhttp_hosts: [kv.example.com]\n");
     expect(&node, 1, "clients cannot use the name kv.example.com of http_hosts");
     ck_assert_int_eq(node_launch_command(&node, "reload", output, sizeof(output)), 0);
     expect(&node, 0, "it serves clients: a write took");
@@ -167,6 +167,7 @@ START_TEST(test_doctor_reports_a_full_disk)
 {
     struct node node;
     node_new(&node, NULL);
+    node_expect_limits(&node, "disk_space");
     (void)mkdir(node.data, 0700);
     if (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
         mount("tmpfs", node.data, "tmpfs", 0, "mode=0700,size=192m")) {

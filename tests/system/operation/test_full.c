@@ -37,6 +37,7 @@ static uint64_t full_ms; /* when fill sent its last PUT, which was refused */
 static bool begin_on_disk(const char *type, unsigned mebibytes)
 {
     node_new(&node, NULL);
+    node_expect_limits(&node, "disk_space");
     (void)mkdir(node.data, 0700);
     if (!disk_mount(node.data, type, mebibytes)) {
         node_free(&node);

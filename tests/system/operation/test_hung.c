@@ -19,6 +19,7 @@ static void hang(const char *daemon)
     static struct cluster cluster;
     char child[32];
     cluster_make(&cluster, &(struct cluster_options){.count = 3});
+    cluster_expect_limits(&cluster, "write_time");
     unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
     struct node *node = &cluster.nodes[leader];
     pid_t pid = node_daemon_pid(node, daemon);

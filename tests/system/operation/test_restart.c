@@ -210,6 +210,7 @@ START_TEST(test_hung_or_killed_raftd_is_504_with_the_outcome_unknown)
 {
     struct node node;
     node_new(&node, NULL);
+    node_expect_limits(&node, "read_time write_time");
     node_start(&node);
     struct client *client = client_new(node.url, 15000);
     pid_t raftd = node_daemon_pid(&node, "raftd");

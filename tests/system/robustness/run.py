@@ -88,8 +88,9 @@ async def record_round(kind, nodes, seed, seconds, options):
     finally:
         for node in nodes:
             node.kill()
-            node.close()
         await world.close()
+        for node in nodes:
+            node.close()
     return world.history
 
 

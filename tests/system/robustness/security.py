@@ -158,6 +158,7 @@ class SecureWorld(World):
         tls = Tls(nodes)
         for node in nodes:
             node.tls = tls
+            node.expect_limits("wrong_tokens")  # the clients also try deleted tokens
         super().__init__(history, nodes, seed, patience_s)
         self.tokens_first = seed % 2
         self.responsive = nodes[0]
