@@ -200,6 +200,7 @@ class Visibility(NodeTest):
         for _ in range(16385):
             client.call(RANGE)
         client.read_until(lambda: client.last in client.ended)
+        client = Http2(self.send(self.etcd), 0)  # the waiting requests of the first one would explain the frames
         client.connection.sendall(frame(WINDOW_UPDATE, 0, 0, b"\0\0\0\1") * 25000)
         client.read_until(lambda: client.goaway)
         self.assertEqual(client.goaway[8:], b"frames")
