@@ -398,6 +398,7 @@ class Hanging(Gate):
                 return request(self.node.http, "PUT /kv/key", body=value)[1]
             return b"closed"
 
+        self.node.expect_limits("request_memory")
         self.begin_restart("raftd")
         read, value = self.send("GET /kv/key"), b"w" * (1 << 20)
         texts = [each.result() for each in [self.pool.submit(put) for _ in range(200)]]
