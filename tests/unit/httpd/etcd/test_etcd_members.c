@@ -1,11 +1,15 @@
 /* Changes of members through etcd's API: which of them raftd receives, and the answers. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/backend/daemons/upstreams.h"
 #include "httpd/etcd/rpc/identity.h"
+#include "tests/unit/injected_clock.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 static struct fixture fixture;
 static struct raft_status status;
@@ -122,6 +126,75 @@ START_TEST(test_etcd_members_list_is_linearizable_if_there_is_a_quorum)
 }
 END_TEST
 
+static void set_others(enum availability_others others)
+{
+    fixture.availability.others = others;
+    fixture_set_conditions(&fixture, 0);
+    WAIT_UNTIL(fixture.front.availability.others == others, fixture_turn(&fixture, 1));
+}
+
+static bool gets_linearizable_list(void)
+{
+    char answer[2048] = "";
+    int fd = fixture_begin(&fixture, "POST /v3/cluster/member/list HTTP/1.1\r\nHost: localhost\r\n"
+                                     "Content-Length: 21\r\n\r\n{\"linearizable\":true}");
+    WAIT_UNTIL(recv(fd, answer, sizeof(answer) - 1, MSG_DONTWAIT) >= 0,
+               (clock_advance_us(20000), fixture_turn(&fixture, 1)));
+    close(fd);
+    return strstr(answer, "200 OK");
+}
+
+enum fault { NO_LEADER, REFUSED_READ, SILENT_LEADER, HUNG_STORAGED, NO_STORAGED, FAULTS_COUNT };
+
+/* In the first moments of a partition, the node believes that it has a leader, or that it leads. */
+static void cause(enum fault fault)
+{
+    fixture.status = fault <= REFUSED_READ ? PROTO_STATUS_UNAVAILABLE : PROTO_STATUS_OK;
+    fixture.silent = fault == SILENT_LEADER;
+    if (fault == NO_LEADER)
+        fixture_set_leader(&fixture, false);
+    if (fault != NO_STORAGED)
+        return;
+    bus_server_free(fixture.storaged);
+    fixture.storaged = NULL;
+    WAIT_UNTIL(!upstream_is_connected(&fixture.front, UPSTREAM_STORAGED),
+               fixture_turn(&fixture, 1));
+}
+
+START_TEST(test_etcd_members_list_needs_a_quorum_unless_no_other_member_can_serve)
+{
+    for (enum fault fault = 0; fault < FAULTS_COUNT; fault++) {
+        for (enum availability_others others = 0; others <= OTHERS_MAY_SERVE; others++) {
+            open_fixture();
+            set_others(others);
+            cause(fault);
+            ck_assert_msg(gets_linearizable_list() == (others != OTHERS_MAY_SERVE),
+                          "fault %d, others %d", fault, others);
+            expect("cluster/member/list", "{}", 200, "node3");
+            fixture_close(&fixture);
+        }
+    }
+}
+END_TEST
+
+static void let_others_return(struct fixture *which)
+{
+    which->then = NULL;
+    which->availability.others = OTHERS_MAY_SERVE;
+    fixture_set_conditions(which, 0);
+}
+
+START_TEST(test_etcd_members_list_needs_a_quorum_if_the_others_return_meanwhile)
+{
+    open_fixture();
+    set_others(OTHERS_UNABLE);
+    cause(SILENT_LEADER);
+    fixture.then = let_others_return;
+    ck_assert(!gets_linearizable_list());
+    fixture_close(&fixture);
+}
+END_TEST
+
 static void check_remove(uint16_t type, const char *sent_id)
 {
     char id[32];
@@ -208,6 +281,8 @@ END_TEST
 
 UNIT_MAIN("etcd_members", test_etcd_members_add_checks_the_urls,
           test_etcd_members_list_is_linearizable_if_there_is_a_quorum,
+          test_etcd_members_list_needs_a_quorum_unless_no_other_member_can_serve,
+          test_etcd_members_list_needs_a_quorum_if_the_others_return_meanwhile,
           test_etcd_members_update_and_promote_say_what_etcd_would, test_etcd_members_remove,
           test_etcd_members_change_that_was_made_is_not_refused, test_etcd_ids_have_16_hex_digits,
           test_etcd_members_only_the_leader_moves)
