@@ -15,6 +15,7 @@
 #include "proto/message.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* ---- grant and revoke ---- */
 
@@ -239,7 +240,9 @@ void lease_serve_time_to_live(struct request *request)
     if (!call)
         return;
     const struct etcd_lease_time_to_live_request *show = call->message;
+    uint64_t left_ms = request_time_left_ms(request, request->front->write_ms_max);
     rpc_call_for(request, (struct rpc_options){.type = PROTO_LEASE,
+                                               .ms_max = MIN(left_ms, LIMIT_WRITE_MS_MAX),
                                                .body = use_message(request, LEASE_SHOW, show->ID),
                                                .on_end = on_shown});
 }
@@ -339,6 +342,7 @@ static void on_renewed(void *context, const struct renewed_record *result)
 {
     struct keep_alive *message = context;
     struct keep_alives *stream = message->stream;
+    stream->duplex.out.request->waiting_since_ms = 0;
     message->status = result->status;
     message->ttl_ms = result->ttl_ms;
     while (stream->count && !STAILQ_FIRST(&stream->messages)->renewal) {
@@ -353,7 +357,11 @@ static void check_raftd(void *context)
 {
     struct keep_alives *stream = context;
     struct front *front = stream->duplex.front;
-    if (outage_action(front, OUTAGE_RENEWAL) == OUTAGE_REFUSE)
+    uint64_t since_ms =
+        stream->duplex.out.request->waiting_since_ms; /* JSON has waited for a leader */
+    if (outage_action(front, OUTAGE_RENEWAL) == OUTAGE_REFUSE ||
+        (since_ms &&
+         loop_now_ms(front->loop) > since_ms + front->write_ms_max + HTTPD_ATTEMPT_MS_MIN))
         duplex_end(&stream->duplex, etcd_error_of_status(PROTO_STATUS_UNAVAILABLE));
     else
         loop_timer_set(front->loop, &stream->check, loop_now_ms(front->loop) + CHECK_MS,

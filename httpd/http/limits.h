@@ -336,6 +336,8 @@
 #define HTTPD_NODE_STATUS_MS_MAX 1000u /* then the answer shows only what is known */
 /* Calls have a later deadline than their requests, so the timeout of the request decides. */
 #define HTTPD_CALL_SLACK_MS 1000u
+/* For a call that begins again at the end of its time limit. With less, a write would be sent only to time out. */
+#define HTTPD_ATTEMPT_MS_MIN 1000u
 
 /* ---- start and end of the process ---- */
 

@@ -68,6 +68,13 @@ void request_set_timeout(struct request *request, uint64_t wait_ms, request_fn *
     loop_timer_set(loop, &request->timeout, loop_now_ms(loop) + wait_ms, on_timer, request);
 }
 
+uint64_t request_time_left_ms(const struct request *request, uint64_t ms_max)
+{
+    uint64_t now_ms = loop_now_ms(request->server->loop);
+    uint64_t end_ms = MAX(request->waiting_since_ms + ms_max, now_ms + HTTPD_ATTEMPT_MS_MIN);
+    return request->waiting_since_ms ? MIN(end_ms - now_ms, ms_max) : ms_max;
+}
+
 void request_pause_timeout(struct request *request)
 {
     if (loop_timer_is_set(&request->timeout))
@@ -76,6 +83,7 @@ void request_pause_timeout(struct request *request)
 
 void request_restart_timeout(struct request *request)
 {
+    request->waiting_since_ms = 0;
     if (loop_timer_is_set(&request->timeout))
         request_set_timeout(request, request->timeout_ms, request->on_timeout);
 }
@@ -207,7 +215,7 @@ static void reset(struct request *request)
     request->is_premature = false;
     request->started_us = clock_monotonic_us();
     trace_begin(&request->trace, loop_now_ms(request->server->loop));
-    request->token = 0;
+    request->token = request->waiting_since_ms = 0;
     request->message_bytes = 0;
     request->knowledge = KNOWLEDGE_LOCAL;
     request->limit = OVERRUN_NONE;

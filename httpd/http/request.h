@@ -139,6 +139,7 @@ struct request {
     /* For the module that serves the request. */
     struct loop_timer timeout;
     uint64_t timeout_ms;
+    uint64_t waiting_since_ms; /* for request_time_left_ms; 0: the next wait is a new one */
     request_fn *on_timeout;
     struct request_list *list; /* the list that the request is in, or NULL */
     TAILQ_ENTRY(request) link;
@@ -231,6 +232,8 @@ void request_abort(struct request *request, enum overrun limit);
 
 /* If there is no answer within `wait_ms`, calls `on_timeout`, which must answer the request. */
 void request_set_timeout(struct request *request, uint64_t wait_ms, request_fn *on_timeout);
+/* What is left of a time limit that counts from `waiting_since_ms`, but enough for one more attempt. */
+uint64_t request_time_left_ms(const struct request *request, uint64_t ms_max);
 /* Time in which the request waits for its turn does not count. These do nothing without a timeout. */
 void request_pause_timeout(struct request *request);
 void request_restart_timeout(struct request *request);

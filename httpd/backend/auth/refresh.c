@@ -90,7 +90,8 @@ bool refresh_hold(struct request *request)
     front->is_refreshing = true;
     request_stop_waiting(request);
     request_move(request, &front->refresh->waiting);
-    request_set_timeout(request, diversion_wait_ms(front, front->read_ms_max), on_timeout);
+    uint64_t wait_ms = request_time_left_ms(request, front->read_ms_max);
+    request_set_timeout(request, diversion_wait_ms(front, wait_ms), on_timeout);
     loop_again(front->loop);
     return true;
 }

@@ -420,7 +420,8 @@ void reads_add(struct reads *reads, struct request *request)
     else
         gather_on_arrival(front->gather, request);
     request_move(request, read->is_local ? &reads->local.requests : &reads->new);
-    uint64_t wait_ms = read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms;
+    uint64_t wait_ms =
+        request_time_left_ms(request, read->is_local ? reads->local.wait_ms : front->read_ms_max);
     if (!read->is_local && action != OUTAGE_WAIT) /* other members may restart, too */
         wait_ms = diversion_wait_ms(front, wait_ms);
     if (read->on_failure && wait_ms > HTTPD_OPTIONAL_QUORUM_MS_MAX)

@@ -118,6 +118,7 @@ static void answer_result(struct request *request, const struct result_record *r
 {
     unsigned status = status_in(record);
     request->write->is_in_doubt = false;
+    request->waiting_since_ms = 0;      /* a lock may be written again after hours */
     request_trace(request, TRACE_READ); /* if the response needs more than the result */
     if (access_is_refusal(status))
         fail(request, status, NULL);
@@ -504,7 +505,8 @@ void writes_add(struct writes *writes, struct request *request)
     }
     request_trace(request, TRACE_WRITE);
     gather_stop_expecting(writes->front->gather, request);
-    request_set_timeout(request, writes->front->write_ms_max, on_timeout);
+    request_set_timeout(request, request_time_left_ms(request, writes->front->write_ms_max),
+                        on_timeout);
     if (must_hold(request))
         request_move(request, &writes->held);
     else

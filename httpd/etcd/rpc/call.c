@@ -302,6 +302,9 @@ static void *begin_again(struct call *call, size_t bytes)
 
 void *call_begin(struct request *request, const struct schema *schema, size_t bytes)
 {
+    /* The wait for a leader, a daemon or new tokens counts towards the time limit, but that for memory does not. */
+    if ((request->data || request->knowledge != KNOWLEDGE_LOCAL) && !request->claim.reserved)
+        request->waiting_since_ms = request->started_us / 1000;
     if (request->data)
         return begin_again(request->data, bytes);
     struct call *call = memory_new_zeroed(1, bytes);

@@ -51,6 +51,11 @@ static void enable_counting(void *context)
     own_write_send(writes->front, write);
 }
 
+static void on_timeout(struct request *request)
+{
+    writes_add(request->front->writes, request); /* as if the command had failed */
+}
+
 void etcd_writes_add(struct request *request)
 {
     struct front *front = request->front;
@@ -61,6 +66,9 @@ void etcd_writes_add(struct request *request)
         return;
     }
     request_move(request, &writes->waiting);
+    if (!request->waiting_since_ms)
+        request->waiting_since_ms = loop_now_ms(front->loop);
+    request_set_timeout(request, request_time_left_ms(request, front->write_ms_max), on_timeout);
     if (writes->is_enabling)
         return;
     writes->is_enabling = true;

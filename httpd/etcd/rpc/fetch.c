@@ -196,7 +196,7 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct rpc_option
     open.index_min = fetch->options.index_min;
     open.wait_ms = open.at > open.index_min && range->selection.range.serializable
                        ? FUTURE_MS_MAX
-                       : (uint32_t)fetch->front->read_ms_max;
+                       : (uint32_t)request_time_left_ms(fetch->request, fetch->front->read_ms_max);
     open.with_lineage = true;
     open.pins = fetch->is_pinned;
     options.type = PROTO_SCAN_OPEN;

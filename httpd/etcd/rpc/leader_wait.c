@@ -59,6 +59,7 @@ bool leader_wait_try(struct request *request, const struct leader_hint *hint)
     if (!wants_to_wait || leader_wait_is_useless(request) ||
         loop_now_ms(front->loop) >= request->started_us / 1000 + ms_max)
         return false;
+    request->waiting_since_ms = request->started_us / 1000;
     request_stop_waiting(request);
     request_move(request, &etcd_of(request->front)->without_leader);
     request_set_timeout(request, POLL_MS, on_poll);

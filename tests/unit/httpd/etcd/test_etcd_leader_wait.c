@@ -1,4 +1,7 @@
 /* What clients of etcdd get without a leader, and when the port refuses them. The test advances the clock. */
+#include "httpd/etcd/rpc/call.h"
+#include "proto/commands/eval.h"
+#include "proto/commands/once.h"
 #include "tests/unit/httpd/http2_client.h"
 #include "tests/unit/injected_clock.h"
 
@@ -19,6 +22,9 @@
 #define LEASE "\0\0\0\0\2\10\32"
 #define NO_LEADER "etcdserver: no leader"
 #define STEP_MS 100u
+#define LATE_MS_MAX 1500u /* a last attempt, and a few steps */
+#define RANGE "/etcdserverpb.KV/Range"
+#define LIST "\0\0\0\0\6\12\1n\22\1o"
 
 static const struct {
     const char *path, *frame, *json_path, *json;
@@ -55,6 +61,7 @@ static void begin(enum availability_others others)
     static const struct command_result done;
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.config.election_timeout_ms = TIMEOUTS_ELECTION_MS;
+    fixture.front.read_ms_max = LIMIT_ETCD_WAIT_MS;
     fixture.lease.ttl_ms = 5000;
     fixture.result = &done;
     fixture.availability.others = others;
@@ -163,6 +170,143 @@ START_TEST(test_calls_fail_with_a_response_when_their_time_is_over)
         expect_json(fd, "503 ", NO_LEADER);
         end();
     }
+}
+END_TEST
+
+/* A storaged that lags: it refuses a scan when its time to wait is over. */
+static struct bus_route scan_route;
+static struct loop_timer scan_timer;
+
+static void refuse_scan(void *context)
+{
+    (void)context;
+    scan_chunk_begin(&fixture.reply, NULL);
+    scan_chunk_finish(&fixture.reply, &(struct scan_chunk_head){.status = PROTO_STATUS_TIMEOUT});
+    bus_reply(&scan_route, PROTO_SCAN_CHUNK, &fixture.reply);
+}
+
+static void lag(struct fixture *which, struct bus_request *request)
+{
+    struct scan_open open;
+    if (request->type != PROTO_SCAN_OPEN)
+        return;
+    ck_assert_int_eq(scan_open_decode(&request->body, &open), 0);
+    scan_route = request->route;
+    loop_timer_set(which->front.loop, &scan_timer, clock_monotonic_ms() + open.wait_ms, refuse_scan,
+                   NULL);
+}
+
+/* The leader appears just in time, and then nothing is answered. */
+static void expect_one_time_limit(const char *path, const char *frame, bool is_raftd_silent)
+{
+    begin(OTHERS_NONE);
+    uint64_t begun_ms = clock_monotonic_ms();
+    send_grpc(path, frame, NULL);
+    pass(LIMIT_ETCD_WAIT_MS - 2000);
+    fixture.silent = is_raftd_silent;
+    fixture.on_storaged = lag;
+    set_leader(true);
+    PASS_UNTIL(call.has_ended);
+    uint64_t took_ms = clock_monotonic_ms() - begun_ms;
+    ck_assert_msg(took_ms >= LIMIT_ETCD_WAIT_MS && took_ms < LIMIT_ETCD_WAIT_MS + LATE_MS_MAX,
+                  "%s: %u ms", path, (unsigned)took_ms);
+    ck_assert(has_ended_with("grpc-status: 14"));
+}
+
+START_TEST(test_a_call_that_begins_again_keeps_its_time_limit)
+{
+    static const char *const reads[][2] = {
+        {RANGE, KEY}, {RANGE, LIST}, {"/etcdserverpb.KV/Txn", "\0\0\0\0\0"}};
+    for (size_t i = 0; i < 2 * (sizeof(reads) / sizeof(*reads)); i++) {
+        expect_one_time_limit(reads[i / 2][0], reads[i / 2][1], i % 2);
+        end();
+    }
+    expect_one_time_limit(calls[1].path, calls[1].frame, true);
+    end();
+    expect_one_time_limit(PUT, KEY, true);
+    end();
+}
+END_TEST
+
+START_TEST(test_a_json_renewal_that_begins_again_keeps_its_time_limit)
+{
+    begin(OTHERS_NONE);
+    int fd = send_json(2, "");
+    pass(LIMIT_ETCD_WAIT_MS - 2000);
+    fixture.silent = true;
+    set_leader(true);
+    pass(2000 + LATE_MS_MAX);
+    ck_assert_int_gt(recv(fd, response, sizeof(response), MSG_DONTWAIT), 0); /* the head */
+    ck_assert_int_eq(recv(fd, response, sizeof(response), MSG_DONTWAIT), 0);
+    close(fd);
+    end();
+}
+END_TEST
+
+START_TEST(test_a_write_has_an_unknown_outcome_exactly_if_it_was_sent)
+{
+    for (unsigned is_sent = 0; is_sent < 2; is_sent++) {
+        begin(OTHERS_NONE);
+        set_leader(true);
+        send_grpc(PUT, KEY, NULL);
+        PASS_UNTIL(call.has_ended);
+        set_leader(false);
+        send_grpc(PUT, KEY, NULL);
+        pass(LIMIT_ETCD_WAIT_MS - STEP_MS);
+        fixture.silent = true;
+        fixture.calls = 0;
+        if (is_sent)
+            set_leader(true);
+        else
+            fixture_set_conditions(&fixture, IS(no_leader) | IS(raftd_stopped));
+        pass(LATE_MS_MAX);
+        ck_assert(call.has_ended);
+        ck_assert_uint_eq(fixture.calls, is_sent);
+        ck_assert(http2_has_line(&call.head, "grpc-message: etcdserver: request timed out") ==
+                  is_sent);
+        end();
+    }
+}
+END_TEST
+
+static void show_an_earlier_waiter(struct fixture *which, struct bus_request *request)
+{
+    static const char *const keys[] = {"n/01", "n/1a"};
+    if (request->type != PROTO_SCAN_OPEN)
+        return;
+    scan_chunk_begin(&which->reply, NULL);
+    for (unsigned i = 0; i < 2; i++)
+        scan_chunk_add(&which->reply, &(struct scan_record){.revision = 76 + i,
+                                                            .key = (const uint8_t *)keys[i],
+                                                            .key_bytes = 4,
+                                                            .lineage.created = 76 + i});
+    scan_chunk_finish(&which->reply, &(struct scan_chunk_head){.index = 77, .keys = 2});
+    bus_reply(&request->route, PROTO_SCAN_CHUNK, &which->reply);
+}
+
+START_TEST(test_a_lock_that_has_begun_again_waits_without_a_limit)
+{
+    struct buffer result = {0}, once = {0};
+    eval_result_begin(&result, &(struct eval_result){.entry = 77});
+    eval_result_add(&result, &(struct eval_outcome){.count = 1});
+    eval_result_add(&result, &(struct eval_outcome){.count = 1});
+    once_result_encode(
+        &once,
+        &(struct once_result){.index = 77, .result = result.bytes, .result_bytes = result.length});
+    begin(OTHERS_NONE);
+    fixture.txn_result = &once;
+    fixture.on_storaged = show_an_earlier_waiter;
+    send_grpc("/v3lockpb.Lock/Lock", "\0\0\0\0\5\12\1n\20\32", NULL);
+    pass(LIMIT_ETCD_WAIT_MS - 1000);
+    set_leader(true);
+    pass(3 * LIMIT_ETCD_WAIT_MS);
+    ck_assert(!call.has_ended);
+    const struct call *lock = TAILQ_FIRST(&fixture.etcd.calls);
+    ck_assert(lock->is_queued); /* its next write gets the whole time */
+    ck_assert_uint_eq(request_time_left_ms(lock->request, LIMIT_ETCD_WAIT_MS), LIMIT_ETCD_WAIT_MS);
+    end();
+    buffer_free(&result);
+    buffer_free(&once);
 }
 END_TEST
 
@@ -338,6 +482,10 @@ END_TEST
 
 UNIT_MAIN("etcd_leader_wait", test_calls_are_served_when_a_leader_appears_in_time,
           test_calls_fail_with_a_response_when_their_time_is_over,
+          test_a_call_that_begins_again_keeps_its_time_limit,
+          test_a_json_renewal_that_begins_again_keeps_its_time_limit,
+          test_a_write_has_an_unknown_outcome_exactly_if_it_was_sent,
+          test_a_lock_that_has_begun_again_waits_without_a_limit,
           test_a_call_that_has_left_is_not_served_later,
           test_clients_that_require_a_leader_do_not_wait,
           test_the_restart_of_raftd_does_not_count_as_time_without_a_leader,
