@@ -7,8 +7,8 @@
  *
  * Waiting ends because clients read. If they do not, and half of the account is in use, their requests
  * are aborted. So that nothing waits for itself, a request may wait only while what it holds is on its
- * way to the client, or was spare (budget_has_spare). Only the former returns by itself, so the latter
- * alone never makes a connection wait. */
+ * way to the client, or was spare (budget_has_spare, ETCD_TXN_KEPT_BYTES_SOFT). Only the former returns by
+ * itself, so the latter alone never makes a connection wait. */
 #pragma once
 
 #include "common/loop.h"

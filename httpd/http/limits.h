@@ -287,6 +287,9 @@
  * read again while it is sent. A message of RangeStream stays below what clients accept by default. */
 #define ETCD_RANGE_KEPT_BYTES_SOFT (4u << 20)
 #define ETCD_RANGE_MESSAGE_BYTES_SOFT (1u << 20)
+/* The records that transactions hold while they read further ones, even if no memory is spare. They do not return
+ * by themselves, so they must leave memory for those reads. Beyond this, each range is read again. */
+#define ETCD_TXN_KEPT_BYTES_SOFT (8u << 20)
 /* A range that is not sorted by key is read once for each window of about this size. */
 #define ETCD_SORT_WINDOW_BYTES (16u << 20)
 /* The largest message of gRPC. Larger ranges fail, and must be read in pages or with RangeStream. */

@@ -1,13 +1,17 @@
 #include "httpd/etcd/kv/txn.h"
 
 #include "httpd/etcd/kv/check.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/splice.h"
 #include "httpd/etcd/txn/evaluation.h"
 #include "httpd/etcd/txn/response.h"
 
 void txn_free(struct call *call)
 {
-    response_free((struct txn_call *)call);
+    struct txn_call *txn = (struct txn_call *)call;
+    etcd_of(call->request->front)->kept_bytes -= txn->kept;
+    txn->kept = 0;
+    response_free(txn);
 }
 
 void txn_run(struct txn_call *call, const struct etcd_txn_request *txn)

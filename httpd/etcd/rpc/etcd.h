@@ -2,6 +2,7 @@
 #pragma once
 
 #include "httpd/backend/front_state.h"
+#include "httpd/http/share.h"
 
 struct etcd {
     struct front front;                         /* must be first */
@@ -13,6 +14,7 @@ struct etcd {
     struct request_list without_leader;         /* leader_wait.h */
     LIST_HEAD(, withdrawal) paused_withdrawals; /* lock/withdrawal.h */
     uint64_t tickets;                           /* given to transactions (proto/commands/eval.h) */
+    size_t kept_bytes;                          /* ETCD_TXN_KEPT_BYTES_SOFT */
     bool is_serving;                            /* health.h: at the end of the last turn */
 };
 
@@ -20,4 +22,9 @@ struct etcd {
 static inline struct etcd *etcd_of(struct front *front)
 {
     return (struct etcd *)front;
+}
+
+static inline bool etcd_may_keep_more(struct front *front)
+{
+    return etcd_of(front)->kept_bytes * share_count_processes() < ETCD_TXN_KEPT_BYTES_SOFT;
 }

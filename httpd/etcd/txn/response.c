@@ -1,5 +1,6 @@
 #include "httpd/etcd/txn/response.h"
 
+#include "httpd/etcd/rpc/etcd.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -49,6 +50,7 @@ void response_read(struct txn_call *call, void (*on_read)(void *context, unsigne
         return;
     }
     copy_chunks(call);
+    etcd_of(request->front)->kept_bytes += call->kept = call->held;
     request_set_timeout(request, HTTPD_SCAN_MS_MAX, on_timeout);
     fetch_begin(
         call->call.fetch,

@@ -45,6 +45,7 @@ struct txn_call {
     uint64_t revision; /* of the transaction, or of what it has read */
     struct arena answer_arena;
     size_t held; /* in the budget: chunks that were copied into the arena */
+    size_t kept; /* the same in etcd.kept_bytes, until the call ends */
 };
 
 struct txn_size steps_size(const struct etcd_txn_request *txn);

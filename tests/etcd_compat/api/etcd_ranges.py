@@ -11,6 +11,7 @@ import http.client
 import itertools
 import os
 import random
+import re
 import shutil
 import signal
 import sys
@@ -21,6 +22,7 @@ import grpc
 
 from system.clients import parallel_lists
 from support.lib.etcd_clients import TIMEOUT_S, Grpc, Json, RangeStream, Relay, prefix
+from support.lib.etcd_messages import TYPES
 from support.lib.http_client import figures
 from support.lib.node import EtcdNode, Node
 from support.lib.testing import run_tests
@@ -341,6 +343,52 @@ class Shortage(Case):
             wait_for("little memory", lambda: self.metric("http_response_bytes") < 2 * MIB)
             relay.resume.set()
             self.assert_range(call.result(), request)
+
+    def count_passes(self):
+        text = self.server.ask("GET", "/metrics")
+        return int(re.search(r'backend_calls_total{message="SCAN_OPEN"} (\d+)', text)[1])
+
+    def gets(self):
+        self.put({b"g/%03d" % number: bytes(200) for number in range(500)})
+        return [{"key": b"g/%03d" % number} for number in range(500)]
+
+    @not_on_etcd
+    def test_transactions_are_not_read_range_by_range(self):
+        gets = self.gets()
+        self.use_spare_memory()
+        for kind, writes, more in itertools.product((Grpc, Json), (0, 1), ([], [prefix(b"a/")])):
+            with self.subTest(client=kind.__name__, writes=writes, is_complete=not more):
+                before, ranges = self.count_passes(), gets + more
+                success = [{"request_range": each} for each in ranges] + [{"request_put": {"key": b"w"}}] * writes
+                responses = kind(self.server.etcd).call("Txn", success=success).responses
+                for response, request in zip(responses[:len(ranges)], ranges, strict=True):
+                    self.assert_range(response.response_range, request)
+                self.assertLess(self.count_passes() - before, len(gets) / 2)
+        self.assertGreater(self.metric("http_response_bytes"), 48 * MIB, "no memory may have been spare")
+
+    @not_on_etcd
+    def test_stalled_transactions_leave_memory_and_time_to_others(self):
+        """Each of them has about a megabyte in its result, and half of them must read a further range."""
+        self.server.expect_limits("response_memory", "views")
+        self.put({b"t/%02d" % number: bytes(60_000) for number in range(16)})
+        gets, stalled = self.gets(), parallel_lists.GrpcList(self.server, "t/")
+        stalled.target, large = "/etcdserverpb.KV/Txn", [{"key": b"t/%02d" % number} for number in range(16)]
+        for number in range(400):
+            success = [{"request_range": each} for each in large + [prefix(b"a/")] * (number % 2)]
+            success += [{"request_put": {"key": b"w"}}] * (number % 4 // 2)
+            message = TYPES["TxnRequest"](success=success).SerializeToString()
+            stalled.body = b"\0" + len(message).to_bytes(4, "big") + message
+            self.enterContext(stalled.send(0))
+        calls = [self.pool.submit(self.check_transaction, Grpc),
+                 self.client.start("Txn", success=[{"request_range": each} for each in gets + large[:15]])]
+
+        def is_done():
+            self.assertLess(self.metric("http_response_bytes"), 192 * MIB)
+            return all(call.done() for call in calls) and self.metric("limit_reached_total")
+        wait_for("both responses, and aborts", is_done)
+        calls[0].result()
+        for response, request in zip(calls[1].result().responses, gets + large[:15], strict=True):
+            self.assert_range(response.response_range, request)
 
     def test_more_ranges_than_views(self):
         request = prefix(b"a/", limit=20)
