@@ -12,8 +12,7 @@ static struct http2 *http2_of(const struct exchange *exchange)
     return exchange->request.connection->http2;
 }
 
-/* Ends the stream; exchange_end follows when this was sent. For clients of gRPC, the code is a status:
- * those of etcd begin a watch again after INTERNAL_ERROR, but not after most others. */
+/* Ends the stream; exchange_end follows when this was sent. */
 static void reset(const struct exchange *exchange, uint32_t code)
 {
     (void)nghttp2_submit_rst_stream(http2_of(exchange)->session, NGHTTP2_FLAG_NONE, exchange->id,
@@ -207,13 +206,16 @@ static void allow_more(struct exchange *exchange)
 static void stop_body(const struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
-    bool is_endless = request->route && request->route->is_stream && head_is_grpc(&request->head);
-    if (exchange->is_served || is_endless || exchange->body_bytes > HTTPD_SWALLOW_BYTES_MAX)
+    bool is_endless = exchange->is_served ||
+                      (request->route && request->route->is_stream && head_is_grpc(&request->head));
+    if (is_endless || exchange->body_bytes > HTTPD_SWALLOW_BYTES_MAX)
         reset(exchange, NGHTTP2_NO_ERROR);
 }
 
 void exchange_add_body(struct exchange *exchange, struct bytes part)
 {
+    if (exchange->request.state == REQUEST_IDLE)
+        return; /* it was aborted */
     exchange->not_allowed += part.length;
     exchange->body_bytes += part.length;
     http2_of(exchange)->body_bytes += exchange->is_served ? 0 : part.length;
@@ -265,21 +267,28 @@ void exchange_render(struct request *request)
     exchange->sent_ms = http2_now_ms(http2);
     (void)nghttp2_session_resume_data(http2->session, exchange->id);
     http2->must_send = true;
+    if (exchange->outcome == STREAM_BROKEN)
+        exchange_abort(request, false);
+}
+
+static void send_trailers(const struct exchange *exchange, struct bytes lines)
+{
+    struct http2_fields fields;
+    fields.count = 0;
+    http2_fields_add(&fields, lines);
+    (void)nghttp2_submit_trailer(http2_of(exchange)->session, exchange->id, fields.each,
+                                 fields.count);
 }
 
 /* Says that nothing follows after these bytes, except for trailers. */
 static void end_data(const struct exchange *exchange, uint32_t *flags)
 {
     const struct buffer *trailers = &exchange->request.trailers;
-    struct http2_fields fields;
     *flags |= NGHTTP2_DATA_FLAG_EOF;
     if (!trailers->length)
         return;
     *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
-    fields.count = 0;
-    http2_fields_add(&fields, (struct bytes){trailers->bytes, trailers->length});
-    (void)nghttp2_submit_trailer(http2_of(exchange)->session, exchange->id, fields.each,
-                                 fields.count);
+    send_trailers(exchange, (struct bytes){trailers->bytes, trailers->length});
 }
 
 /* The stream may free its text then, so the output must no longer refer to it. */
@@ -304,7 +313,7 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, 
     if (length || exchange->outcome == STREAM_END)
         return (ssize_t)length;
     if (exchange->outcome == STREAM_BROKEN)
-        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* resets the stream with INTERNAL_ERROR */
+        return NGHTTP2_ERR_DEFERRED; /* exchange_abort has decided how the stream ends */
     exchange->is_waiting = true;
     ask_for_text(exchange);
     return NGHTTP2_ERR_DEFERRED;
@@ -435,14 +444,51 @@ uint64_t exchange_unread_ms(const struct request *request)
     return http2_now_ms(http2) - since_ms;
 }
 
-/* The exchange remains, without a request, until the client has taken the reset. */
+/* Streams that the client keeps open, such as watches, do not count. */
+static bool has_call(const struct http2 *http2, bool waits_long)
+{
+    const struct exchange *each;
+    TAILQ_FOREACH(each, &http2->open, link)
+    {
+        if (each->request.state != REQUEST_IDLE && !each->is_served && !each->is_answered &&
+            each->request.waits_long == waits_long)
+            return true;
+    }
+    return false;
+}
+
+bool exchange_is_cut_due(const struct http2 *http2)
+{
+    return http2->must_cut && !has_call(http2, false);
+}
+
+/* The exchange remains, without a request, until the client has taken the end of the stream.
+ *
+ * Clients of gRPC retry after UNAVAILABLE. The only reset with that status is REFUSED_STREAM, which would
+ * repeat a write, so trailers carry it. Go reports it within a message only if the connection ends, so that
+ * happens when the other calls have their responses. etcd's Go client resumes watches and keep-alives after either
+ * status, but a lock waiter would lose its place. Padding the message is no way out: some clients would
+ * use it without waiting for the status. */
 void exchange_abort(struct request *request, bool is_canceled)
 {
+    static const char status[] =
+        "grpc-status: 14\r\ngrpc-message: the response was interrupted\r\n";
     struct exchange *exchange = (struct exchange *)(void *)request;
+    struct http2 *http2 = http2_of(exchange);
+    bool has_status = !is_canceled && head_is_grpc(&request->head) && exchange->is_answering &&
+                      !exchange->is_answered && (request->has_whole_body || exchange->is_served);
+    bool is_go_call = head_is_grpc_go(&request->head) && !exchange->is_served;
     exchange->left = (struct bytes){0};
     exchange->outcome = STREAM_BROKEN;
     request_end(request);
-    reset(exchange, is_canceled ? NGHTTP2_CANCEL : NGHTTP2_INTERNAL_ERROR);
+    if (!has_status) {
+        reset(exchange, is_canceled ? NGHTTP2_CANCEL : NGHTTP2_INTERNAL_ERROR);
+    } else if (is_go_call && !has_call(http2, true)) {
+        http2->must_cut = true;
+        http2_say_goodbye(http2, nghttp2_session_get_last_proc_stream_id(http2->session));
+    } else {
+        send_trailers(exchange, bytes_of_text(status));
+    }
     exchange_wake(request);
 }
 

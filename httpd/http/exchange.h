@@ -52,6 +52,7 @@ struct http2 {
 
     uint64_t left_ms;       /* when the client was told to leave */
     bool has_left;          /* a GOAWAY that names the last request is queued or sent */
+    bool must_cut;          /* a call can end only with the connection (exchange_abort) */
     int32_t last_failed_id; /* of the requests that have ended without gRPC's status OK; or 0 */
     uint64_t received_ms;
     uint64_t body_bytes; /* of all requests that need their whole body */
@@ -94,6 +95,8 @@ void exchange_on_written(struct http2 *http2);
 void exchange_on_answered(struct exchange *exchange);
 uint64_t exchange_unread_ms(const struct request *request);
 void exchange_abort(struct request *request, bool is_canceled);
+/* Whether the connection must now be closed, although it has open streams. */
+bool exchange_is_cut_due(const struct http2 *http2);
 /* Whether the client may take any time to read the answer (stream.h). */
 bool exchange_is_patient(const struct exchange *exchange);
 /* Ends it if it has taken too long. */

@@ -69,6 +69,7 @@ static const struct known_field known_fields_2[] = {
     {NAME(":path"), KEPT_IN(head.target)},
     {NAME(":authority"), KEPT_IN(authority)},
     {NAME("content-type"), KEPT_IN(head.content_type)},
+    {NAME("user-agent"), FIRST_IN(head.user_agent)},
     {NAME("token"), FIRST_IN(head.token)},
     {NAME("grpc-timeout"), KEPT_IN(head.timeout)},
     {NAME("grpc-encoding"), FIRST_IN(head.message_encoding)},
@@ -443,6 +444,11 @@ int head_parse(char *text, size_t length, struct head *ret_head, struct problem 
 bool head_is_grpc(const struct head *head)
 {
     return head->content_type && !strncmp(head->content_type, "application/grpc", 16);
+}
+
+bool head_is_grpc_go(const struct head *head)
+{
+    return head->user_agent && strstr(head->user_agent, "grpc-go/");
 }
 
 bool head_is_valid_field(struct bytes name, struct bytes value)

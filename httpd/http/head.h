@@ -41,7 +41,7 @@ struct head {
     const char *program; /* of ConureDB; NULL: perhaps a web page (client_header.h) */
 
     /* Only with HTTP/2, for gRPC. */
-    const char *content_type;
+    const char *content_type, *user_agent;
     const char *token;            /* metadata of etcd's clients: the access token */
     const char *timeout;          /* grpc-timeout */
     const char *message_encoding; /* grpc-encoding */
@@ -59,6 +59,8 @@ int head_parse(char *text, size_t length, struct head *ret_head, struct problem 
 
 /* With HTTP/2 (RFC 9113, section 8): */
 bool head_is_grpc(const struct head *head);
+/* Go's gRPC reports INTERNAL if a stream ends within a message, whatever the trailers or the reset say. */
+bool head_is_grpc_go(const struct head *head);
 bool head_is_valid_field(struct bytes name, struct bytes value);
 /* `text` consists of the names and values of valid fields, each with a NUL. `has_body`: the stream
  * continues after them. If it fails, `ret_head` has the content type, by which errors are answered. */

@@ -316,8 +316,8 @@ static bool must_leave(const struct http2 *http2)
 
 static bool is_over(const struct http2 *http2)
 {
-    return !http2->outbox.lent_bytes && !nghttp2_session_want_read(http2->session) &&
-           !nghttp2_session_want_write(http2->session);
+    return !http2->outbox.lent_bytes && !nghttp2_session_want_write(http2->session) &&
+           (!nghttp2_session_want_read(http2->session) || exchange_is_cut_due(http2));
 }
 
 /* A GOAWAY would have to follow SETTINGS, so a connection that ends before is just closed. */

@@ -14,7 +14,7 @@ enum stream_outcome {
     STREAM_TEXT, /* some text was rendered */
     STREAM_WAIT, /* there is nothing now; stream_wake follows */
     STREAM_END,
-    STREAM_BROKEN, /* the connection is closed without the end of the body */
+    STREAM_BROKEN, /* HTTP/1.1 closes the connection; for HTTP/2, see exchange_abort */
 };
 
 /* The first member of the struct of its owner. */

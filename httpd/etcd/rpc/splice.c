@@ -61,7 +61,8 @@ static enum stream_outcome add_piece(struct splice *splice)
     }
 }
 
-/* An error in the middle of a response says nothing about what was done. JSON has no place for it. */
+/* An error in the middle of a response says nothing about what was done. JSON has no place for it, and
+ * Go would not see it within a message. */
 static enum stream_outcome render(struct stream *out)
 {
     struct splice *splice = (struct splice *)out;
@@ -72,7 +73,8 @@ static enum stream_outcome render(struct stream *out)
     const struct etcd_error *error =
         may_answer ? etcd_error_of_status(PROTO_STATUS_UNKNOWN) : call_lost_access(out->request);
     out->request->grpc_code = outcome == STREAM_END ? ETCD_OK : error->code;
-    if (splice->call->encoding == ENCODING_JSON)
+    if (splice->call->encoding == ENCODING_JSON ||
+        (outcome == STREAM_BROKEN && !splice->is_in_parts && head_is_grpc_go(&out->request->head)))
         return outcome;
     etcd_append_status(&out->request->trailers, outcome == STREAM_END ? NULL : error);
     return STREAM_END;

@@ -14,6 +14,9 @@ foreach name : ['Sizes', 'History']
     timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+test('etcd_interruptions', find_program('etcd_interruptions.py'), suite: ['nightly', 'faults'], timeout: 900,
+  depends: binaries, args: meson.project_build_root())
+
 test('etcd_monitoring', find_program('etcd_monitoring.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

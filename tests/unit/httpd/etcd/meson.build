@@ -12,7 +12,8 @@ foreach name : ['test_etcd_alarm', 'test_etcd_lock', 'test_etcd_members', 'test_
     dependencies: [etcd_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
 
-foreach name : ['test_etcd_conditions', 'test_etcd_faults', 'test_etcd_grpc', 'test_etcd_leader_wait', 'test_etcd_outcomes',
+foreach name : ['test_etcd_conditions', 'test_etcd_faults', 'test_etcd_grpc', 'test_etcd_interruptions',
+                'test_etcd_leader_wait', 'test_etcd_outcomes',
                 'test_etcd_restart', 'test_etcd_rights', 'test_etcd_turns', 'test_etcd_watch']
   binary = executable(name, name + '.c', link_whole: etcd_fixture, link_with: [front_fixture, http2_client],
     dependencies: [etcd_dep, http2_dep, check], implicit_include_directories: false)
