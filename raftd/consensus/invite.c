@@ -168,8 +168,8 @@ static int answer_own_cluster(struct consensus *consensus, const struct invite *
                          (consensus->log && log_last_index(consensus->log) > 0));
     if (invite->number != consensus->hard_state.identity.number && has_log)
         return refuse(invited, PROTO_STATUS_REFUSED,
-                      "its data directory belongs to a member that was removed or replaced; delete "
-                      "it to add the node again");
+                      "its data directory belongs to a member that was removed or replaced; move "
+                      "it aside to add the node again");
     if (!invite->lost_index || consensus->phase != PHASE_RUNNING)
         return 0;
     /* It may also have forgotten a vote. Under its old number, it could help to elect a leader

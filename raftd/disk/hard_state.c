@@ -133,8 +133,8 @@ static int check_numbers(const struct hard_state *state, struct error *error)
                              HARD_STATE_PATH
                              " contains the term or index %llu, but the largest possible one is "
                              "%llu: it was probably taken from a forged message. Export the keys "
-                             "with conure-storaged --dump, remove the data directory, and add the "
-                             "node again",
+                             "with conure-storaged --dump, move the data directory aside, and add "
+                             "the node again",
                              (unsigned long long)numbers[i],
                              (unsigned long long)LIMIT_RAFT_STORED_MAX);
     return 0;

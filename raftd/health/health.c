@@ -174,7 +174,7 @@ void health_on_contradiction(struct health *health, uint64_t index, uint64_t own
     if (health->lost_index != index)
         logger_error("data_lost",
                      "index=%llu own_term=%llu leader_term=%llu reason=\"the leader contradicts an "
-                     "entry that is committed on this node\"",
+                     "entry that is committed on this node: stop it at once\"",
                      (unsigned long long)index, (unsigned long long)own_term,
                      (unsigned long long)leader_term);
     health->lost_index = index;

@@ -369,7 +369,8 @@ void availability_on_claimed(struct availability *availability, const struct pee
         consensus_is_empty(consensus)
             ? "its own cluster is empty, so it is waiting for that cluster to add it"
             : "to keep this node's data, remove the member from that cluster (POST /remove); to "
-              "join that cluster instead, stop the node, delete its data directory and start it "
+              "join that cluster instead, stop the node, move its data directory aside and start "
+              "it "
               "again");
 }
 

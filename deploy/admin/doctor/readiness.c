@@ -104,6 +104,8 @@ static const struct advice
         "run, and that one of them does not report this." THEN "Move the data directory of this node "
         "away, and keep it." THEN "If every member reports this, restore a backup. If there is none, stop "
         "all nodes, and accept the data of one with conure-launch recover --force."},
+    for_stop_at_once = {"damage.md#a-write-that-the-others-have-lost", THEN "Stop this node first, because a "
+        "snapshot may replace the only copy of a write." THEN "Move its data directory aside, and keep it."},
     for_keep_all_data = {"damage.md#members-with-different-data", THEN "Keep the data of all members. Start those "
         "that are down, so that a quorum can decide."},
     for_initial_token = {"security.md#initial-token",
@@ -129,16 +131,16 @@ bool readiness_lacks_data(const char *code)
     return advice_for(code)->lacks_data;
 }
 
-/* Damage and a full disk have the same code in /readyz. */
-static bool reports_damage(const struct config *config)
+/* Some conditions have the same code in /readyz. */
+static bool reports(const struct config *config, const char *condition)
 {
     struct fetched status = fetch(config, (struct fetch_call){.path = "/status"});
     const cJSON *conditions = json_get(status.json, "conditions");
-    bool is_damaged = false;
+    bool is_found = false;
     for (const cJSON *each = conditions ? conditions->child : NULL; each; each = each->next)
-        is_damaged = is_damaged || !strcmp(json_get_text(each, "name"), "damaged");
+        is_found = is_found || !strcmp(json_get_text(each, "name"), condition);
     fetched_free(&status);
-    return is_damaged;
+    return is_found;
 }
 
 /* "leader election: this node hears no leader ...". `is_first`: no check before it has failed. */
@@ -155,8 +157,10 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     if (doctor->is_damaged && !strcmp(code, reason_storaged_down))
         return; /* it runs, and waits for the repair */
     const struct advice *advice = advice_for(code);
-    if (!strcmp(code, reason_store_unhealthy) && reports_damage(doctor->config))
+    if (!strcmp(code, reason_store_unhealthy) && reports(doctor->config, "damaged"))
         advice = &for_damaged_store;
+    if (advice == &for_replace_data && reports(doctor->config, "data_lost"))
+        advice = &for_stop_at_once;
     if (!strcmp(name, "leader") && advice != &for_releases && members_have_leader(doctor->config))
         advice = &for_cut_off;
     doctor->is_damaged = doctor->is_damaged || advice == &for_damage;

@@ -31,7 +31,7 @@ export async function removeNode(cluster, {id}) {
   const others = cluster.members.filter(member => member.id !== id);
   const answer = await ask(`Remove ${id}?`, [
     describeAfter(votersOf({members: others})), warnNow(cluster),
-    h('p', {}, `Then switch ${id} off. To use it again, it must start with an empty data_dir.`),
+    h('p', {}, `Then switch ${id} off. To use it again, first move its data_dir aside.`),
     id === cluster.node_id && h('p', {}, 'This page comes from this node. Continue in the console of another one: ',
       others.filter(member => member.reachable).map(member =>
         [h('a', {href: `${member.http_url}/#/cluster`}, member.id), ' '])),

@@ -596,7 +596,14 @@ class Three(unittest.TestCase):
         for _ in range(10):
             others[0].shell("put", "first", "v")
         node.spawn().wait_until("the loss", lambda: "data_lost" in json.dumps(node.status()))
-        self.assertIn("only here", output_of(f"{BUILD}/conure-storaged", "--dump", move_aside(node) / "conure.db"))
+        self.assertRegex(node.output(), "event=data_lost .*stop it at once")
+        doctor = f"{BUILD}/conure-launch", "doctor", *node.command()[1:]
+        advice = subprocess.run(doctor, capture_output=True, text=True)
+        self.assertRegex(" ".join(advice.stdout.split()), r"the leader lacks: stop it at once\W+Stop this node first")
+        stop = f"kill {node.child.pid} && flock {node.data}/run/launch.lock true"
+        run_from_page(node, "systemctl", {"systemctl stop conuredb": stop, "/var/lib/conuredb": str(node.data)})
+        node.stop()
+        self.assertIn("only here", (node.folder / "kept.ndjson").read_text())
         self.add(node)
 
 
