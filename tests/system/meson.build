@@ -471,6 +471,7 @@ test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, 
 subdir('ailments')
 subdir('console')
 subdir('docs')
+subdir('fast_clients')
 subdir('libraries')
 subdir('mistakes')
 subdir('monitoring')
