@@ -60,11 +60,12 @@ WORKS = {
     "uploads": Work(16, 16, LARGE_BYTES),  # last, because etcd's snapshot would contain them all
 }
 
-# In these cells, the resets on one connection add up to three times HTTPD_RESETS_MAX.
-LONG_CALLS = 100000
-LONG = ["go_etcd/direct/*/renewals", "go_etcd/haproxy_h2/plain/renewals", "go_etcd/direct/plain/watches",
-        "go_json2/direct/plain/watches", "go_etcd/direct/plain/cancels", "go_etcd/direct/plain/deadlines",
-        "python_grpc/direct/plain/cancels"]
+# The calls of cells in which the resets on one connection add up to several times HTTPD_RESETS_MAX.
+LONG = {
+    100000: ["go_etcd/direct/*/renewals", "go_etcd/haproxy_h2/plain/renewals", "go_etcd/direct/plain/watches",
+             "go_json2/direct/plain/watches", "go_etcd/direct/plain/cancels", "go_etcd/direct/plain/deadlines"],
+    400000: ["python_grpc/direct/plain/cancels"],  # responses explain a varying part of these resets
+}
 
 ABSENT = [
     "curl_*/cancels",  # curl gives a transfer up only at a deadline
@@ -95,7 +96,7 @@ class Cell(typing.NamedTuple):
         return f"{client.port}:{client.protocol}" in PATHS[self.path].split() and not self.matches(ABSENT)
 
     def calls(self):
-        return LONG_CALLS if self.matches(LONG) else WORKS[self.work].calls
+        return next((calls for calls, patterns in LONG.items() if self.matches(patterns)), WORKS[self.work].calls)
 
 
 def all_cells():
