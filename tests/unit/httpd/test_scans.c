@@ -1,4 +1,5 @@
 /* GET /kv for ranges, with a storaged that the tests play. */
+#include "httpd/http/connection.h"
 #include "tests/unit/httpd/fixture.h"
 
 #include "tests/unit/unit.h"
@@ -10,6 +11,7 @@
 #include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
 
+#include <linux/sockios.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -454,11 +456,14 @@ START_TEST(test_scans_yield_to_writes)
 }
 END_TEST
 
+/* A fast machine fills the client's socket in one turn, and the rest waits in that of the server. */
 static int unread_bytes(int fd)
 {
-    int count = 0;
-    ck_assert_int_eq(ioctl(fd, FIONREAD, &count), 0);
-    return count;
+    int server_fd = TAILQ_FIRST(&fixture.front.server.connections)->channel.fd;
+    int received = 0, unsent = 0;
+    ck_assert_int_eq(ioctl(fd, FIONREAD, &received), 0);
+    ck_assert_int_eq(ioctl(server_fd, SIOCOUTQNSD, &unsent), 0);
+    return received + unsent;
 }
 
 /* Only server_run_streams continues a long answer, so the requests of the turn can be sent on before
