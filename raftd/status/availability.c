@@ -370,8 +370,7 @@ void availability_on_claimed(struct availability *availability, const struct pee
             ? "its own cluster is empty, so it is waiting for that cluster to add it"
             : "to keep this node's data, remove the member from that cluster (POST /remove); to "
               "join that cluster instead, stop the node, move its data directory aside and start "
-              "it "
-              "again");
+              "it again");
 }
 
 /* ---- state ---- */
