@@ -20,13 +20,16 @@ static size_t check_head(struct http2_heads *heads, uint8_t *head, uint64_t now_
     uint8_t type = head[TYPE_AT];
     size_t padding_bytes = head[FLAGS_AT] & NGHTTP2_FLAG_PADDED ? PADDING_BYTES_MAX : 0;
     bool is_new = id > heads->last_id;
+    bool is_skipped = type == NGHTTP2_RST_STREAM && is_new;
     if (type == NGHTTP2_HEADERS)
         heads->flood.continuations = 0;
-    if (type == NGHTTP2_RST_STREAM && is_new)
+    if (is_skipped)
         head[TYPE_AT] = UNKNOWN_TYPE;
 
     if (type == NGHTTP2_HEADERS && is_new)
         heads->last_id = id;
+    else if (is_skipped && id > heads->last_skipped_id)
+        heads->last_skipped_id = id;
     else if (type == NGHTTP2_CONTINUATION)
         heads->flood.continuations++;
     else if (type != NGHTTP2_DATA || length <= padding_bytes)

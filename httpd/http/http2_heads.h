@@ -4,7 +4,8 @@
  * - libnghttp2 does not report the frames that it ignores, but they can be a flood, too (flood.h).
  * - gRPC's C library can reset a stream whose HEADERS it has never sent, if the call is cancelled
  *   early. etcd ignores such a frame, whereas libnghttp2 ends the connection with all its calls.
- *   So the frame gets a type that does not exist, which every receiver must ignore. */
+ *   So the frame gets a type that does not exist, which every receiver must ignore. The server has
+ *   done nothing for such a stream, so the frame counts as a flood only if the ids do not ascend. */
 #pragma once
 
 #include "common/buffer.h"
@@ -14,8 +15,9 @@
 
 struct http2_heads {
     struct flood flood;
-    size_t left;      /* bytes before the next head; at first, those of the preface */
-    uint32_t last_id; /* of the newest stream */
+    size_t left;              /* bytes before the next head; at first, those of the preface */
+    uint32_t last_id;         /* of the newest stream */
+    uint32_t last_skipped_id; /* of the newest one that was reset without being opened */
     uint8_t split[HTTP2_HEAD_BYTES]; /* a head whose end has not arrived yet */
     size_t split_bytes;
 };

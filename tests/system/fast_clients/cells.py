@@ -64,7 +64,7 @@ WORKS = {
 LONG = {
     100000: ["go_etcd/direct/*/renewals", "go_etcd/haproxy_h2/plain/renewals", "go_etcd/direct/plain/watches",
              "go_json2/direct/plain/watches", "go_etcd/direct/plain/cancels", "go_etcd/direct/plain/deadlines"],
-    400000: ["python_grpc/direct/plain/cancels"],  # responses explain a varying part of these resets
+    400000: ["python_grpc/direct/plain/cancels"],  # only some of these calls cause a reset
 }
 
 ABSENT = [

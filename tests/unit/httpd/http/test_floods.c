@@ -98,6 +98,12 @@ static void cancel_calls(unsigned count)
         http2_call_free(&calls[i]);
 }
 
+static void put_id(uint8_t *into, uint32_t id)
+{
+    for (unsigned i = 0; i < 4; i++)
+        into[i] = (uint8_t)(id >> (24 - 8 * i));
+}
+
 /* ---- legal clients ---- */
 
 /* As KeepAliveOnce and short watches of etcd's Go client do. */
@@ -228,6 +234,21 @@ START_TEST(test_reset_of_a_stream_that_was_never_opened_is_ignored_wherever_it_i
 }
 END_TEST
 
+/* As Python's gRPC does if it cancels each call at once. */
+START_TEST(test_any_number_of_streams_may_be_reset_without_being_opened)
+{
+    uint8_t frame[] = RESET_OF("\0");
+    begin();
+    for (uint32_t i = 0; i < 2 * HTTPD_RESETS_MAX; i++) {
+        put_id(frame + 5, 3 + 2 * i);
+        buffer_append(&client.sent, TEXT(frame));
+    }
+    deliver();
+    expect_bystander_is_served();
+    end();
+}
+END_TEST
+
 /* ---- floods ---- */
 
 /* Frames that a client sends again and again. */
@@ -256,19 +277,13 @@ static const struct {
      TEXT("\0\0\x06\x01\x05\0\0\0\0" GET_ROOT "\0\0\x04\x03\0\0\0\0\0"
           "\0\0\0\x08"),
      true},
-    {"resets of streams that were never opened", TEXT(""), TEXT(RESET_OF("\x07"))},
+    {"resets of one stream that was never opened", TEXT(""), TEXT(RESET_OF("\x07"))},
     {"unknown frames", TEXT(""), TEXT("\0\0\0\x77\0\0\0\0\0")},
     {"padding", TEXT("\0\0\x06\x01\x04\0\0\0\x01" GET_ROOT),
      TEXT("\0\0\x02\0\x08\0\0\0\x01\x01\0")},
     {"bytes that are no frames", TEXT(""), TEXT("GET / HTTP/1.1\r\nHost: a\r\n\r\n"),
      .is_invalid = true},
 };
-
-static void put_id(uint8_t *into, uint32_t id)
-{
-    for (unsigned i = 0; i < 4; i++)
-        into[i] = (uint8_t)(id >> (24 - 8 * i));
-}
 
 /* Makes as many frames as a packet has. */
 static size_t make_frames(unsigned row, uint32_t *id, uint8_t *into)
@@ -349,4 +364,5 @@ UNIT_MAIN("floods", test_streams_may_be_reset_after_their_response,
           test_most_calls_may_be_cancelled_at_once,
           test_two_windows_may_be_updated_after_each_small_read,
           test_reset_of_a_stream_that_was_never_opened_is_ignored_wherever_it_is_split,
+          test_any_number_of_streams_may_be_reset_without_being_opened,
           test_floods_end_the_connection, test_earlier_responses_excuse_only_a_limited_flood)
