@@ -444,14 +444,16 @@ uint64_t exchange_unread_ms(const struct request *request)
     return http2_now_ms(http2) - since_ms;
 }
 
-/* Streams that the client keeps open, such as watches, do not count. */
+/* Watches and other streams that the client keeps open do not count. Nor do reads whose response is streamed,
+ * because the client may take minutes for a snapshot, and loses nothing if it has to read again. */
 static bool has_call(const struct http2 *http2, bool waits_long)
 {
     const struct exchange *each;
     TAILQ_FOREACH(each, &http2->open, link)
     {
+        bool is_download = each->request.answer.stream && !each->request.is_write;
         if (each->request.state != REQUEST_IDLE && !each->is_served && !each->is_answered &&
-            each->request.waits_long == waits_long)
+            !is_download && each->request.waits_long == waits_long)
             return true;
     }
     return false;

@@ -151,6 +151,25 @@ START_TEST(test_other_calls_get_their_responses_before_the_connection_ends)
 }
 END_TEST
 
+/* The client decides how fast it reads a response that is streamed. */
+START_TEST(test_a_slow_download_does_not_delay_the_end_of_the_connection)
+{
+    begin();
+    struct request *request = stall(GO, 1);
+    passes = 0;
+    is_large = true;
+    start(&other, GO, RANGE, LIST);
+    HTTP2_WAIT_FOR(&client, other.answer.length == 1);
+    request_abort(request, OVERRUN_SEND_TIME);
+    uint64_t aborts = share_own()->figures.overruns[OVERRUN_SEND_TIME];
+    expect_cut();
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_SEND_TIME], aborts);
+    disconnect();
+    is_large = false;
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_a_lock_waiter_keeps_its_connection)
 {
     begin();
@@ -190,4 +209,5 @@ END_TEST
 UNIT_MAIN("etcd_interruptions", test_a_limit_yields_unavailable_at_each_byte,
           test_an_expired_view_yields_unavailable,
           test_other_calls_get_their_responses_before_the_connection_ends,
+          test_a_slow_download_does_not_delay_the_end_of_the_connection,
           test_a_lock_waiter_keeps_its_connection, test_a_stream_ends_alone)
