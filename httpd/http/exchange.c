@@ -19,6 +19,14 @@ static void reset(const struct exchange *exchange, uint32_t code)
                                     code);
 }
 
+/* exchange_continue follows when the connection next sends. */
+static void set_ready(struct exchange *exchange)
+{
+    if (!exchange->is_ready)
+        TAILQ_INSERT_TAIL(&http2_of(exchange)->ready, exchange, ready_link);
+    exchange->is_ready = true;
+}
+
 /* ---- begin and end ---- */
 
 /* Those that have ended, for the next requests of any connection. */
@@ -51,7 +59,7 @@ void exchange_begin(struct http2 *http2, int32_t id)
     exchange->refusal = 0;
     exchange->request.is_sent_away = false; /* send_away reads it before the head is complete */
     exchange->request.is_one_shot = !http2->has_greeted;
-    exchange->is_served = false;
+    exchange->is_served = exchange->has_waited = false;
     exchange->is_answering = false;
     exchange->is_waiting = exchange->is_answered = exchange->is_closed = false;
     exchange->not_allowed = 0;
@@ -145,6 +153,7 @@ static void complete(struct exchange *exchange)
         refuse(exchange, HTTP_BAD_REQUEST, "Content-Length is not the length of the body");
     request->server->new_requests++;
     request_complete(request);
+    set_ready(exchange);
 }
 
 /* The client waits for this before it sends the body. */
@@ -232,8 +241,7 @@ void exchange_on_body(struct exchange *exchange, bool is_end)
         request->has_whole_body = is_end;
         if (request->on_body)
             request->on_body(request);
-        if (request->is_sent_away)
-            exchange_wake(request);
+        set_ready(exchange);
     } else if (is_end) {
         complete(exchange);
     }
@@ -245,13 +253,8 @@ void exchange_on_body(struct exchange *exchange, bool is_end)
 
 void exchange_wake(struct request *request)
 {
-    struct exchange *exchange = (struct exchange *)(void *)request;
-    struct http2 *http2 = http2_of(exchange);
-    if (exchange->is_ready)
-        return;
-    exchange->is_ready = true;
-    TAILQ_INSERT_TAIL(&http2->ready, exchange, ready_link);
-    connection_wake(http2->connection);
+    set_ready((struct exchange *)(void *)request);
+    connection_wake(request->connection);
 }
 
 void exchange_render(struct request *request)
@@ -381,12 +384,24 @@ static bool delays_refusal(const struct exchange *exchange)
            http2_now_ms(http2_of(exchange)) < exchange->started_ms + HTTPD_CHECK_MS;
 }
 
+/* A client may give up a request that it has sent, and that the server has not answered in the same turn. */
+static void explain_wait(struct exchange *exchange)
+{
+    const struct request *request = &exchange->request;
+    bool waits = exchange->is_served ? exchange->body_bytes > 0
+                                     : request->has_whole_body && !request_has_answer(request);
+    if (waits && !exchange->has_waited)
+        flood_explain(&http2_of(exchange)->heads.flood, 0);
+    exchange->has_waited = exchange->has_waited || waits;
+}
+
 void exchange_continue(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
     struct http2 *http2 = http2_of(exchange);
     if (exchange->is_checking)
         follow_head(exchange);
+    explain_wait(exchange);
     if (request_has_answer(request) && !exchange->is_answering && !delays_refusal(exchange)) {
         exchange->sent_ms = http2_now_ms(http2);
         answer(exchange);

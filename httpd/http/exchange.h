@@ -21,6 +21,7 @@ struct exchange {
     unsigned refusal; /* the status if the fields cannot be read; or 0 */
     bool is_checking; /* the request was neither admitted nor refused with its head */
     bool is_served;   /* the route takes the body in parts */
+    bool has_waited;  /* for the server, which explains its reset (flood.h) */
     size_t
         not_allowed; /* bytes of the body in place of which the client may not send new ones yet */
     uint64_t started_ms, body_bytes; /* of the body */
@@ -57,7 +58,6 @@ struct http2 {
     uint64_t received_ms;
     uint64_t body_bytes; /* of all requests that need their whole body */
     struct http2_heads heads;
-    int32_t explained_id; /* the requests up to this one have earned their credit (flood.h) */
     bool is_flooded;
     struct loop_timer ping_timer; /* set: `ping` was not confirmed yet */
     uint8_t ping[8];

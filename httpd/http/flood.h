@@ -19,7 +19,7 @@ struct flood {
     uint64_t continuations; /* of the last head */
 };
 
-/* The server has sent a frame of a response with so many bytes, or keeps a request waiting. */
+/* The server has sent a part of a response with so many bytes, or keeps a complete request waiting. */
 void flood_explain(struct flood *flood, size_t bytes);
 /* The client has sent a frame that neither begins a request nor carries a part of a body. */
 void flood_count(struct flood *flood, bool is_reset, uint64_t now_ms);

@@ -226,8 +226,10 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
         count_flood(http2);
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
         return 0;
-    flood_explain(&http2->heads.flood, frame->hd.length);
-    if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM))
+    bool is_end = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
+    if (is_end || frame->hd.type == NGHTTP2_DATA) /* a stream gets its head for nothing */
+        flood_explain(&http2->heads.flood, frame->hd.length);
+    if (!is_end)
         return 0;
     struct exchange *exchange = find(session, frame->hd.stream_id);
     if (exchange)
@@ -330,6 +332,12 @@ static enum http2_outcome stay_silent(const struct http2 *http2)
     return must_end ? HTTP2_END : HTTP2_WAIT;
 }
 
+/* A flood does not get the time to read its GOAWAY. */
+static bool must_break(const struct http2 *http2)
+{
+    return http2->outbox.is_broken || (http2->is_flooded && http2->connection->is_blocked);
+}
+
 static bool sends_away(const struct connection *connection)
 {
     return connection->server->is_diverting || connection->place.is_in_reserve;
@@ -346,7 +354,7 @@ static enum http2_outcome send_frames(struct http2 *http2)
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
         continue_ready(http2);
         if (!outbox_flush(&http2->outbox, outbox_options(http2)))
-            return http2->outbox.is_broken ? HTTP2_BROKEN : HTTP2_WAIT;
+            return must_break(http2) ? HTTP2_BROKEN : HTTP2_WAIT;
         if (!send_output(http2))
             return HTTP2_BROKEN;
         bool has_frames = output.bytes > 0;
@@ -361,19 +369,6 @@ static enum http2_outcome send_frames(struct http2 *http2)
 }
 
 /* ---- turns ---- */
-
-/* A client may cancel any request that is still open after the server has had its turn. */
-static void explain_waiting(struct http2 *http2)
-{
-    const struct exchange *exchange;
-    TAILQ_FOREACH_REVERSE(exchange, &http2->open, exchange_list, link)
-    {
-        if (exchange->id <= http2->explained_id)
-            break;
-        flood_explain(&http2->heads.flood, 0);
-    }
-    http2->explained_id = nghttp2_session_get_last_proc_stream_id(http2->session);
-}
 
 /* Answers are sent at the end of the turn, when connection_wake has the effect that this is called
  * again. */
@@ -391,13 +386,10 @@ static enum http2_outcome run(struct connection *connection)
         !receive(http2))
         return HTTP2_BROKEN;
     http2->must_send = !must_send;
-    if (!must_send) {
-        connection_wake(connection);
-        return HTTP2_WAIT;
-    }
-    enum http2_outcome outcome = send_frames(http2);
-    explain_waiting(http2);
-    return outcome;
+    if (must_send)
+        return send_frames(http2);
+    connection_wake(connection);
+    return HTTP2_WAIT;
 }
 
 /* ---- time limits ---- */

@@ -105,7 +105,7 @@
 /* While all connections of the process hold more unsent frames, the event loop writes them itself, and each
  * keeps only one output (HTTPD_CONNECTION_MEMORY_BYTES). */
 #define HTTPD_SENDER_BYTES_SOFT (8u << 20)
-/* Each frame of a response, and each request that waits for its response, explains so many control frames of
+/* Each part of a response, and each complete request that waits for its response, explains so many control frames of
  * the client (flood.h): a reset, an empty end of the body, window updates, a priority, a ping and new settings. */
 #define HTTPD_EXPLAINED_FRAMES 8u
 /* So many bytes of a response explain a further one. A client may update two windows after each small read. */

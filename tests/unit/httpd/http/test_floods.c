@@ -111,10 +111,12 @@ START_TEST(test_streams_may_be_reset_after_their_response)
 {
     begin();
     for (unsigned batch = 0; batch < BATCHES; batch++) {
-        for (unsigned i = 0; i < BATCH; i++)
+        for (unsigned i = 0; i < BATCH; i++) {
             http2_call_open(&calls[i], &client, "/test/talk", NULL);
+            http2_call_send(&calls[i], TEXT("renew"), false);
+        }
         for (unsigned i = 0; i < BATCH; i++)
-            HTTP2_WAIT_FOR(&client, calls[i].has_head || client.is_closed);
+            HTTP2_WAIT_FOR(&client, calls[i].answer.length || client.is_closed);
         cancel_calls(BATCH);
     }
     expect_bystander_is_served();
@@ -342,6 +344,30 @@ START_TEST(test_floods_end_the_connection)
 }
 END_TEST
 
+/* These streams outlive a turn, but the server waits for the client, and has at most sent a head. */
+START_TEST(test_streams_without_a_message_explain_no_resets)
+{
+    static const char *const paths[] = {"/test/echo", "/test/talk"};
+    for (unsigned row = 0; row < 2; row++) {
+        begin();
+        uint64_t before = floods_count();
+        for (unsigned batch = 0; batch < BATCHES && floods_count() == before; batch++) {
+            for (unsigned i = 0; i < BATCH; i++)
+                http2_call_open(&calls[i], &client, paths[row], NULL);
+            HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count > BATCH);
+            http2_client_turn(&client);
+            for (unsigned i = 0; i < BATCH; i++)
+                http2_call_cancel(&calls[i]);
+            HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count <= 1);
+            for (unsigned i = 0; i < BATCH; i++)
+                http2_call_free(&calls[i]);
+        }
+        ck_assert_uint_eq(floods_count(), before + 1);
+        end();
+    }
+}
+END_TEST
+
 START_TEST(test_earlier_responses_excuse_only_a_limited_flood)
 {
     begin();
@@ -365,4 +391,5 @@ UNIT_MAIN("floods", test_streams_may_be_reset_after_their_response,
           test_two_windows_may_be_updated_after_each_small_read,
           test_reset_of_a_stream_that_was_never_opened_is_ignored_wherever_it_is_split,
           test_any_number_of_streams_may_be_reset_without_being_opened,
-          test_floods_end_the_connection, test_earlier_responses_excuse_only_a_limited_flood)
+          test_floods_end_the_connection, test_streams_without_a_message_explain_no_resets,
+          test_earlier_responses_excuse_only_a_limited_flood)

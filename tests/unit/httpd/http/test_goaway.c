@@ -125,14 +125,18 @@ START_TEST(test_goaway_of_a_request_that_is_sent_away)
 }
 END_TEST
 
-/* libnghttp2 has a limit of its own for them. */
+/* A flood could keep its connection by not reading, so the server does not wait for the GOAWAY. */
 START_TEST(test_goaway_of_too_many_resets)
 {
     static const char reset_of_earlier[] = "\0\0\4\3\0\0\0\0\3\0\0\0\10";
     begin();
     for (unsigned i = 0; i < 4 * HTTPD_RESETS_MAX; i++)
         buffer_append(&client.sent, reset_of_earlier, sizeof(reset_of_earlier) - 1);
-    expect_later_is_refused(&earlier);
+    http2_call_begin(&later, &client, "GET", "/test/hold", NULL, NULL);
+    HTTP2_WAIT_FOR(&client, TAILQ_EMPTY(&fixture.front.server.connections));
+    ck_assert_uint_eq(held_count, 1);
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_FRAMES], 1);
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_SEND_TIME], 0);
     end();
 }
 END_TEST
