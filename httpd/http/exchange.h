@@ -21,7 +21,7 @@ struct exchange {
     unsigned refusal; /* the status if the fields cannot be read; or 0 */
     bool is_checking; /* the request was neither admitted nor refused with its head */
     bool is_served;   /* the route takes the body in parts */
-    bool has_waited;  /* for the server, which explains its reset (flood.h) */
+    bool has_waited;  /* the request has earned its credit for waiting (flood.h) */
     size_t
         not_allowed; /* bytes of the body in place of which the client may not send new ones yet */
     uint64_t started_ms, body_bytes; /* of the body */

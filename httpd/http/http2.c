@@ -227,7 +227,8 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
         return 0;
     bool is_end = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
-    if (is_end || frame->hd.type == NGHTTP2_DATA) /* a stream gets its head for nothing */
+    /* Response headers alone explain nothing, because a stream gets them before its first message. */
+    if (is_end || frame->hd.type == NGHTTP2_DATA)
         flood_explain(&http2->heads.flood, frame->hd.length);
     if (!is_end)
         return 0;
