@@ -610,6 +610,24 @@ START_TEST(test_http2_body_may_wait_for_the_other_bodies_of_its_connection)
 }
 END_TEST
 
+START_TEST(test_http2_busy_connection_does_not_excuse_a_missing_body_for_ever)
+{
+    struct http2_call call;
+    begin(0);
+    http2_call_open(&call, &client, "/test/echo", NULL);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count == 1);
+    struct http2 *http2 = connection_of_client();
+    http2->body_bytes += 2ULL * HTTPD_BODIES_BYTES_MAX; /* instead of sending and waiting */
+    TAILQ_FIRST(&http2->open)->started_ms -=
+        HTTPD_BODY_MS_MAX + 1000ULL * HTTPD_BODIES_BYTES_MAX / HTTPD_BODY_BYTES_PER_S_MIN;
+    check_times();
+    HTTP2_WAIT_FOR(&client, call.answer.length > 0);
+    ck_assert(http2_has_line(&call.head, ":status: 408"));
+    http2_call_free(&call);
+    end();
+}
+END_TEST
+
 /* With large windows, a client has no reason to send anything while it reads. */
 START_TEST(test_http2_client_that_reads_need_not_answer_a_ping)
 {
@@ -648,4 +666,5 @@ UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers
           test_http2_client_that_receives_nothing_is_disconnected,
           test_http2_body_that_does_not_arrive_is_408,
           test_http2_body_may_wait_for_the_other_bodies_of_its_connection,
+          test_http2_busy_connection_does_not_excuse_a_missing_body_for_ever,
           test_http2_client_that_reads_need_not_answer_a_ping)
