@@ -5,7 +5,7 @@
 //
 // The source of this file is deploy/clients/conuredb.ts. SPDX-License-Identifier: MIT
 
-// @ts-ignore: these five also compile without @types/node
+// @ts-ignore: these six also compile without @types/node
 import {readFileSync} from 'node:fs';
 // @ts-ignore
 import * as http from 'node:http';
@@ -15,6 +15,8 @@ import * as https from 'node:https';
 import {hostname} from 'node:os';
 // @ts-ignore
 import {Readable} from 'node:stream';
+// @ts-ignore
+import {urlToHttpOptions} from 'node:url';
 
 declare global {
   interface SymbolConstructor {
@@ -28,11 +30,14 @@ declare global {
 type Optional<T> = {[Name in keyof T]?: T[Name] | undefined};
 type Query = Record<string, Data | number | bigint | undefined>;
 type Json = Record<string, any>; // what a node has sent
+type Send = (method: string, path: string, options: RequestOptions & {[ON_ATTEMPT]?: () => void}) => Promise<Reply>;
+type Fetch = (url: string, init: any) => Promise<unknown>; // the types of the DOM, Node.js and undici differ
 
 export type Data = string | Uint8Array;
 export type Entry = {key: string; value: string; revision: number};
-/** `revision` is that of the store, for `at`. `more` tells whether `limit` has left keys out. */
-export type Page = Entry[] & {readonly revision: number; readonly more: boolean};
+/** The number `revision` is that of the store, for `at`. The boolean `more` tells whether `limit` has left keys out.
+ * `scan` always sets both. With these types, a program can use them unchecked, and assign a plain array to a Page. */
+export type Page = Entry[] & {readonly revision?: any; readonly more?: any};
 /** undefined: the key was deleted. */
 export type Changes = Map<string, string | undefined>;
 export type Compare = {key: string; exists?: boolean; revision?: number; value?: Data};
@@ -63,11 +68,13 @@ export type Lease = Renewable & {
   [Symbol.asyncDispose](): Promise<void>;
 };
 
-/** `ca`, `cert` and `key` are the contents of PEM files. */
+/** `ca`, `cert` and `key` are the contents of PEM files. `fetch` carries all requests, and replaces those three. */
 export type ClientOptions = Optional<{
-  servers: string | string[]; token: string; ca: Data; cert: Data; key: Data;
+  servers: string | string[]; token: string; ca: Data; cert: Data; key: Data; fetch: Fetch;
   timeoutMs: number; retryForMs: number; deadlineMs: number; maxConnections: number; maxWaiting: number;
 }>;
+/** The client calls a function for the token at each call, so that the token can be rotated. */
+export type Settings = Omit<ClientOptions, 'token'> & Optional<{token: string | (() => string)}>;
 /** After `deadlineMs`, the call throws Unavailable. If `signal` is aborted, it throws the signal's reason. */
 export type CallOptions = Optional<{deadlineMs: number; signal: AbortSignal}>;
 /** With `stale`, any node responds from its own copy, also without a quorum. */
@@ -96,10 +103,15 @@ const DEDUPLICATED = /^\/(kv|txn|leases|locks)\b/; // the routes that honour an 
 const RETRIED = [307, 408, 502, 503, 504];
 const REFUSALS = [401, 403, 422, 429, 507]; // they say nothing about an earlier attempt
 const BAD_TLS = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA|UnknownIssuer|certificate|WRONG_VERSION|wrong version|packet.length/i;
-const BAD_ARGUMENT = /^ERR_(OSSL_PEM|OSSL_X509|INVALID)/; // such as a key that does not match its certificate
+const BAD_ARGUMENT = /^(UND_)?ERR_(OSSL_PEM|OSSL_X509|INVALID|NOT_SUPPORTED)/; // such as a wrong key or header
+// The Fetch Standard blocks these ports, rejects credentials, and removes the segments . and .. from a path.
+const BLOCKED_PORT = /^\w+:\/\/[^/]+:(1719|172[03]|2049|3659|4045|4190|506[01]|6000|6566|666[5-9]|6679|6697|10080)\//;
+const UNFETCHABLE = /^\w+:\/\/[^/]*@|^[^?]*\/(\.|%2e){1,2}(?![^/?])/i;
 const ESCAPED = /[\udc80-\udcff]/u;
+const ON_ATTEMPT = Symbol('onAttempt'); // an option that is internal, but passes through an override of `request`
 const CLOSED = 'the client is closed', TIMED_OUT = 'timed out';
 const runtime: Record<string | symbol, any> = globalThis;
+const importedFetch: Fetch | undefined = runtime['fetch'];
 
 // ---- errors ----
 
@@ -120,6 +132,9 @@ export class Conflict extends ConureError {}
 export class Unavailable extends ConureError {}
 /** The lease may have expired, so another client may hold its lock. */
 export class LockLost extends ConureError {}
+
+const statusOf = (error: unknown): number => error instanceof ConureError ? error.status : 0;
+const isRefusal = (status: number): boolean => status >= 400 && status < 500 && status !== 429;
 
 // ---- encodings ----
 
@@ -153,17 +168,17 @@ function toText(bytes: Uint8Array): string {
   }
 }
 
-/** The bytes of a key, prefix or parameter. A number, or an object with its own toString, stands for its text. */
-function nameOf(name: unknown): Uint8Array {
+/** A key, prefix or parameter. A number, or an object with its own toString, stands for its text. */
+function nameOf(name: unknown): Data {
   if (isBytes(name)) return name;
   if (name === undefined || name === null || /^\[object \w+]$/.test(String(name)) && typeof name === 'object') {
     throw new TypeError(`expected a string or a Uint8Array, but got ${name}`);
   }
-  return toBytes(String(name));
+  return String(name);
 }
 
 function percentEncoded(name: unknown): string {
-  const latin1: string = bufferOf(nameOf(name)).toString('latin1');
+  const latin1: string = bufferOf(toBytes(nameOf(name))).toString('latin1');
   return latin1.replace(/[^\w-]/g, (character) => `%${character.charCodeAt(0).toString(16).padStart(2, '0')}`);
 }
 
@@ -251,6 +266,9 @@ const SYNONYMS: Record<string, RegExp> = {
   ifRevision: /^(revision|ifmatch|[nx]x)$/, waitMs: /^timeout$/, at: /^revision$/, query: /^params$/,
 };
 const CALL = ['deadlineMs', 'signal'], CONDITION = ['ifRevision', 'ifUnchanged', ...CALL];
+const CLIENT = ['servers', 'token', 'ca', 'cert', 'key', 'fetch', 'timeoutMs', 'retryForMs', 'deadlineMs',
+                'maxConnections', 'maxWaiting'];
+const SHARED = [...CLIENT, 'ttlMs', 'waitMs', 'owner']; // a program may keep these in one object for all its calls
 const plainName = (name: string): string => name.toLowerCase().replace(/_/g, '');
 const stemOf = (name: string): string => plainName(name).replace(/(ms|secs?|seconds|s)$/, '');
 
@@ -260,7 +278,8 @@ function checkOptions(options: Json, ...known: string[]): void {
   if (options && (typeof options !== 'object' || Array.isArray(options))) {
     throw new TypeError(`expected an object with the options ${known.join(', ')}, but got ${options}`);
   }
-  const names = Object.keys(options), others = names.filter((name) => !known.includes(name));
+  const names = Object.keys(options);
+  const others = names.filter((name) => !known.includes(name) && !SHARED.includes(name));
   for (const other of others.filter((name) => options[name] !== undefined)) {
     const resembles = (name: string) => stemOf(name) === stemOf(other) ||
       [plainName(other), stemOf(other)].some((form) => SYNONYMS[name]?.test(form));
@@ -276,8 +295,8 @@ const isMapped = (all: IArguments): boolean => Array.isArray(all[2]);
 
 const variable = (name: string): string | undefined => runtime['process'].env[name];
 
-function tlsSettings({ca, cert, key}: ClientOptions, servers: string[]): Json {
-  const file = variable('CONURE_CACERT'), hasTls = servers.some((url) => url.startsWith('https'));
+function tlsSettings({ca, cert, key, fetch}: Settings, servers: string[]): Json {
+  const file = variable('CONURE_CACERT'), hasTls = !fetch && servers.some((url) => url.startsWith('https'));
   if (!ca && !variable('NODE_EXTRA_CA_CERTS') && file && hasTls) ca = readFileSync(file);
   if (ca && !toText(toBytes(ca)).includes('-----BEGIN')) throw new TypeError('ca must be the content of a PEM file');
   const files = defined({ca, cert, key}).filter(([, pem]) => pem);
@@ -418,14 +437,8 @@ function resultOf(reply: Reply, isStream: boolean): Result {
   return {response: Object.defineProperty(response, 'url', {value: url}), text: bodyOf(reply)};
 }
 
-/** Whether the program has replaced Node's fetch, or given it a proxy or a CA. No documented interface tells, but an
- * unchanged fetch that is taken for a changed one only costs speed. */
-function isFetchChanged(): boolean {
-  if (runtime['fetch'] && !/undici/i.test(runtime['fetch'])) return true;
-  const agent = runtime[Symbol.for('undici.globalDispatcher.2')] ?? runtime[Symbol.for('undici.globalDispatcher.1')];
-  const options = agent && Object.getOwnPropertySymbols(agent).find((name) => name.description === 'options');
-  return agent && (agent.constructor.name !== 'Agent' || agent[options]?.connect !== undefined);
-}
+const isBadTls = (server: string, {code, message}: Json): boolean =>
+  server.startsWith('https') && BAD_TLS.test(`${code} ${message}`);
 
 /** fetch wraps the errors of its connection in a TypeError. */
 const causeOf = (error: unknown): unknown => (error as Json)['cause'] ?? error;
@@ -451,26 +464,40 @@ function messageOf({status, statusText, headers, body}: Json, aborted: AbortCont
   return Object.assign(message, fields) as Message;
 }
 
+/** The reverse of resultOf, for an override of `request`. */
+function replyOf({response, text}: Result): Reply {
+  const {url, status, headers, body} = response;
+  const message = messageOf({status, headers, body: text || body?.locked ? null : body}, new AbortController());
+  return {url, status, message, body: text ? [toBytes(text.replace(/\n?$/, '\n'))] : []};
+}
+
 /** `abort` is for the time until the response begins. */
 type Exchange = {response: Promise<Message>; abort(error: Error): void};
 
-function overFetch(url: string, {method, headers, body}: Outgoing): Exchange {
+function overFetch(fetch: Fetch, url: string, {method, headers, body}: Outgoing): Exchange {
   const aborted = new AbortController(), init = {method, headers, body, redirect: 'manual', signal: aborted.signal};
-  const response = Promise.resolve(runtime['fetch'](url, init)).then(
-    (head) => messageOf(head, aborted), (error) => Promise.reject(causeOf(error)));
+  const response = Promise.resolve(fetch(url, init)).then(
+    (head) => messageOf(head as Json, aborted), (error) => Promise.reject(causeOf(error)));
   return {response, abort: (error) => aborted.abort(error)};
 }
 
 /** Sends single attempts, and keeps the connections open between them. */
 class Transport {
   readonly #tls: Json;
+  readonly #hasOwnTls: boolean; // not only CONURE_CACERT
+  readonly #fetch: Fetch | undefined;
   readonly #agents: Json;
   readonly #hangUps = new Set<() => void>();
+  #fetchWithoutCa: Fetch | undefined; // it has failed to verify a node
 
-  constructor(tls: Json, maxConnections: number) {
+  constructor(options: Settings, servers: string[], maxConnections: number) {
+    if (options.fetch && typeof options.fetch !== 'function') throw new TypeError('fetch must be a function');
+    const tls = tlsSettings(options, servers);
     const settings = {keepAlive: true, timeout: IDLE_MS, maxFreeSockets: 4 * maxConnections};
     const agentFor = (module: Json) => new module['Agent']({...module['globalAgent'].options, ...settings, ...tls});
     this.#tls = tls;
+    this.#hasOwnTls = Boolean(options.ca || options.cert || options.key);
+    this.#fetch = options.fetch;
     this.#agents = {'http:': agentFor(http), 'https:': agentFor(https)}; // with the proxy of the global ones
   }
 
@@ -482,8 +509,8 @@ class Transport {
   /** `graceMs` after the request is abandoned, it hangs up. */
   async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, abandoned?: Cancellation,
              graceMs = 0): Promise<Reply> {
-    const needsHttp = Object.keys(this.#tls).length || !isFetchChanged(); // fetch has no standard option for TLS
-    const exchange = needsHttp ? this.#overHttp(server, target, outgoing) : overFetch(server + target, outgoing);
+    const fetch = this.#fetchFor(server + target);
+    const exchange = fetch ? overFetch(fetch, server + target, outgoing) : this.#overHttp(server, target, outgoing);
     let message: Message | undefined, graceTimer: ReturnType<typeof setTimeout> | undefined;
     let fail: (error: Error) => void;
     const answered = new Promise<Message>((resolve, reject) => {
@@ -514,14 +541,26 @@ class Transport {
       return reply;
     } catch (error) {
       end();
-      throw error;
+      const mayLackCa = !message && fetch && !this.#fetch && this.#agents['https:'].options.ca;
+      if (!mayLackCa || !isBadTls(server, error as Json)) throw error;
+      this.#fetchWithoutCa = fetch; // such as the wrapper of a tracing library, which knows nothing of CONURE_CACERT
+      return this.send(server, target, outgoing, timeoutMs, abandoned, graceMs);
     }
+  }
+
+  /** undefined stands for node:http. It carries what fetch cannot, such as settings for TLS. */
+  #fetchFor(url: string): Fetch | undefined {
+    if (this.#fetch || this.#hasOwnTls) return this.#fetch;
+    const fetch = runtime['fetch'], needsHttp = this.#tls['ca'] || BLOCKED_PORT.test(url) || UNFETCHABLE.test(url);
+    return fetch === this.#fetchWithoutCa || (fetch === importedFetch && needsHttp) ? undefined : fetch;
   }
 
   #overHttp(server: string, target: string, {method, headers, body}: Outgoing): Exchange {
     const url = new URL(server), path = url.pathname.replace(/\/$/, '') + target;
-    const options = {...this.#tls, agent: this.#agents[url.protocol], method, headers, path};
-    const request = (url.protocol === 'https:' ? https : http).request(url, options);
+    const {hostname, port, auth} = urlToHttpOptions(url); // beside a URL, Node.js 18 would ignore `path`
+    if (body) headers = {'Content-Length': String(body.length), ...headers}; // Node.js omits it for a DELETE
+    const options = {...this.#tls, agent: this.#agents[url.protocol], hostname, port, auth, method, headers, path};
+    const request = (url.protocol === 'https:' ? https : http).request(options);
     const response = new Promise<Message>((resolve, reject) => {
       request.on('response', resolve).on('error', reject).end(body);
     });
@@ -664,20 +703,26 @@ class Lane {
   }
 }
 
-type Kind = 'reads' | 'local' | 'writes' | 'leases' | 'watches' | 'waits'; // local: it needs no quorum
+/** `local` needs no quorum. A full disk refuses `writes` first, then small `deletes`, but never `prefixes`. */
+type Kind = 'reads' | 'local' | 'writes' | 'deletes' | 'prefixes' | 'leases' | 'watches' | 'waits';
 
 /** One kind of request can hang while another works, and the renewal of a lease must not queue behind either. */
-function kindOf(method: string, target: string): Kind {
+function kindOf(method: string, target: string, body: Data | undefined): Kind {
   if (target.startsWith('/watch')) return 'watches';
   if (method === 'GET' || method === 'HEAD') return /^\/whoami$|[?&]stale=/.test(target) ? 'local' : 'reads';
   if (/^\/locks\/.*[?&]wait=/.test(target)) return 'waits';
-  return /^\w+ \/leases\/|^DELETE \/locks\//.test(`${method} ${target}`) ? 'leases' : 'writes';
+  if (/^\w+ \/leases\/|^DELETE \/locks\//.test(`${method} ${target}`)) return 'leases';
+  if (method === 'DELETE') return /[?&]prefix=/.test(target) ? 'prefixes' : 'deletes';
+  if (target !== '/txn' || typeof body !== 'string' || /"put"\s*:/.test(body)) return 'writes';
+  return /"delete"\s*:/.test(body) ? 'deletes' : 'reads';
 }
 
 /** What the calls of one client share. */
 class Cluster {
+  readonly #readToken: () => string;
+  readonly #unfinished = new Set<Promise<unknown>>();
+  readonly request: Send; // it passes through Client.request
   readonly servers: string[];
-  readonly token: string;
   readonly timeoutMs: number;
   readonly retryForMs: number;
   readonly deadlineMs: number;
@@ -685,24 +730,28 @@ class Cluster {
   readonly lanes: Record<Kind, Lane>;
   readonly rotation: Rotation;
   readonly localRotation: Rotation; // it stays at a node that responds, also without a quorum
+  #hasWarned = false; // since the token was last read
+  token = ''; // the last one
   isClosed = false;
 
-  constructor(options: ClientOptions) {
+  constructor(options: Settings, request: Send) {
     const {timeoutMs = 3000, retryForMs = 120_000, maxConnections = 128} = options;
     const {maxWaiting = 10_000} = options, servers = serverUrls(options.servers);
     if (retryForMs > 300_000) throw new RangeError('retryForMs must be at most 300000'); // idempotency keys expire
     if (!(maxConnections >= 1 && maxWaiting >= 1)) {
       throw new RangeError('maxConnections and maxWaiting must be at least 1');
     }
+    const token = options.token ?? variable('CONURE_TOKEN') ?? '';
     const lane = (size = maxConnections) => new Lane(servers, size, maxWaiting);
     this.servers = servers;
-    this.token = (options.token ?? variable('CONURE_TOKEN') ?? '').trim();
+    this.request = request;
+    this.#readToken = typeof token === 'function' ? token : () => token;
     this.timeoutMs = timeoutMs;
     this.retryForMs = retryForMs;
     this.deadlineMs = options.deadlineMs ?? Infinity;
-    this.transport = new Transport(tlsSettings(options, servers), maxConnections);
-    this.lanes = {
-      reads: lane(), local: lane(), writes: lane(), leases: lane(), watches: lane(), waits: lane(LOCK_WAITS_MAX)};
+    this.transport = new Transport(options, servers, maxConnections);
+    this.lanes = {reads: lane(), local: lane(), writes: lane(), deletes: lane(), prefixes: lane(), leases: lane(),
+                  watches: lane(), waits: lane(LOCK_WAITS_MAX)};
     this.rotation = new Rotation(servers);
     this.localRotation = new Rotation(servers);
   }
@@ -711,18 +760,42 @@ class Cluster {
     return new Limit(deadlineMs ?? this.deadlineMs, signal);
   }
 
+  /** A file can be empty or missing while it is being replaced, so the previous token stands in. */
+  currentToken(): string {
+    try {
+      this.token = this.#readToken().trim() || this.token;
+      this.#hasWarned = false;
+    } catch (error) {
+      if (!this.token) throw new ConureError(`cannot get the token as a string: ${error}`);
+      if (!this.#hasWarned) console.warn(`keeping the previous token after: ${error}`);
+      this.#hasWarned = true;
+    }
+    return this.token;
+  }
+
   /** Returns the first response that is final. */
-  async request(method: string, path: string, options: RequestOptions = {}, onAttempt = () => {}): Promise<Reply> {
-    const limit = this.limit(options), call = new Call(this, method.toUpperCase(), path, options, onAttempt);
+  async run(...[method, path, options]: Parameters<Send>): Promise<Reply> {
+    const limit = this.limit(options), call = new Call(this, method.toUpperCase(), path, options, options[ON_ATTEMPT]);
     limit.signal?.throwIfAborted();
     if (limit.leftMs <= 0) throw new Unavailable('the deadline has passed');
     return call.run(limit);
   }
 
   close(): void {
+    if (this.isClosed) return; // the remaining requests may be releases
     this.isClosed = true;
     for (const lane of Object.values(this.lanes)) lane.close();
     this.transport.close();
+  }
+
+  /** For work that may still leave or remove a lease. `finished` waits for it. */
+  track<T>(work: Promise<T>): Promise<T> {
+    this.#unfinished.add(work);
+    return work.finally(() => this.#unfinished.delete(work));
+  }
+
+  async finished(): Promise<void> {
+    while (this.#unfinished.size) await Promise.allSettled(this.#unfinished);
   }
 }
 
@@ -738,20 +811,25 @@ class Call {
   readonly #onAttempt: () => void;
   readonly #abandoned = new Cancellation();
   readonly #misconfigured = new Set<string>();
+  readonly #token: string; // the attempts keep it, because an idempotency key belongs to one token
   #timeoutMs: number;
   #isUnknown = false; // whether an earlier attempt was applied
 
-  constructor(cluster: Cluster, method: string, path: string, options: RequestOptions, onAttempt: () => void) {
+  constructor(cluster: Cluster, method: string, path: string, options: RequestOptions, onAttempt = () => {}) {
     const query = defined(options.query ?? {}).map(([name, value]) => `${name}=${percentEncoded(value)}`);
-    const body = options.body === undefined ? undefined : toBytes(options.body);
-    const headers = Object.fromEntries(defined({
+    const body = options.body === undefined || /^(GET|HEAD)$/.test(method) ? undefined : toBytes(options.body);
+    const token = cluster.currentToken(), headers = Object.fromEntries(defined({
       'Idempotency-Key': method === 'GET' ? undefined : runtime['crypto'].randomUUID(),
-      Authorization: cluster.token ? `Bearer ${cluster.token}` : undefined,
-      'Content-Length': body && String(body.length), ...options.headers}));
+      Authorization: token ? `Bearer ${token}` : undefined, ...options.headers}));
+    for (const [name, value] of Object.entries(headers)) { // the errors of fetch would look like an outage
+      http.validateHeaderName(name);
+      http.validateHeaderValue(name, value);
+    }
     this.#cluster = cluster;
+    this.#token = token;
     this.#target = path.replace(/[^!-~]+/g, percentEncoded) + (query.length ? `?${query.join('&')}` : '');
     this.#outgoing = {method, headers, body, isStream: Boolean(options.stream)};
-    this.#kind = kindOf(method, this.#target);
+    this.#kind = kindOf(method, this.#target, options.body);
     this.#lane = cluster.lanes[this.#kind];
     this.#rotation = this.#kind === 'local' ? cluster.localRotation : cluster.rotation;
     this.#retryUntil = performance.now() + (options.retryForMs ?? cluster.retryForMs);
@@ -787,7 +865,8 @@ class Call {
       const isHopeless = this.#misconfigured.size > servers / 2; // a single one is only a failed node
       if (isHopeless) throw new ConureError(`cannot use the nodes: ${outcome}`);
       if (attempts > servers && !this.#cluster.isClosed) await pause(100, 300);
-      if (this.#cluster.isClosed) throw new Unavailable(CLOSED);
+      const isRelease = this.#kind === 'leases' && method === 'DELETE'; // it still tries each node after `close`
+      if (this.#cluster.isClosed && (!isRelease || attempts > servers)) throw new Unavailable(CLOSED);
       if ((this.#isUnknown && !mayRepeat) || performance.now() > this.#retryUntil) throw new Unavailable(outcome);
     }
   }
@@ -800,6 +879,7 @@ class Call {
     try {
       const reply = await transport.send(server, this.#target, this.#outgoing, this.#timeoutMs, abandoned, graceMs);
       const {status} = reply, leader = reply.message.headers.location ?? problemOf(reply)['leader_url'];
+      if (status === 401 && this.#takesNewToken()) return `${server}: the token has been replaced`;
       if (!RETRIED.includes(status) && !(status === 409 && leader)) return this.#accept(reply);
       this.#isUnknown ||= status === 502 || status === 504;
       if ((status === 307 || status === 409) && !await this.#follow(server, leader ?? '')) {
@@ -813,6 +893,14 @@ class Call {
     }
   }
 
+  /** Only once, so that a function with a new wrong token each time causes no flood. */
+  #takesNewToken(): boolean {
+    const {headers} = this.#outgoing, token = this.#cluster.currentToken();
+    if (token === this.#token || headers['Authorization'] !== `Bearer ${this.#token}`) return false;
+    headers['Authorization'] = `Bearer ${token}`;
+    return true;
+  }
+
   #accept(reply: Reply): Reply {
     this.#lane.succeed();
     if (this.#isUnknown && this.#outgoing.method !== 'GET' && REFUSALS.includes(reply.status)) {
@@ -822,8 +910,8 @@ class Call {
   }
 
   async #judge(server: string, {code = '', message}: Json): Promise<string> {
-    this.#isUnknown ||= !/ECONNREFUSED|ENOTFOUND|EAI_AGAIN/.test(code);
-    if (BAD_TLS.test(`${code} ${message}`) && server.startsWith('https')) {
+    this.#isUnknown ||= !/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT/.test(code);
+    if (isBadTls(server, {code, message})) {
       const settings = '`ca`, NODE_EXTRA_CA_CERTS and CONURE_CACERT';
       return this.#avoid(server, `TLS has failed; does the first of ${settings} that is set name their CA? ${message}`);
     }
@@ -925,9 +1013,8 @@ class Stream {
 
   /** Once the program has the keys, only a refusal of this very request ends the watch. */
   #outlast(error: unknown): void {
-    const status = error instanceof ConureError ? error.status : 0;
-    const isRefusal = status >= 400 && status < 500 && status !== 429;
-    if (isRefusal || (!this.#hasBegun && (error instanceof ConureError || error instanceof TypeError))) throw error;
+    const status = statusOf(error), isOurs = error instanceof ConureError || error instanceof TypeError;
+    if (isRefusal(status) || (isOurs && !this.#hasBegun)) throw error;
     if (status) this.#cluster.rotation.leave(this.#cluster.rotation.server); // it has refused the watch
     if (!this.#isInterrupted) console.warn(`resuming after: ${error}`);
     this.#isInterrupted = true;
@@ -996,16 +1083,17 @@ class Follower {
     try {
       await this.#apply(first);
       for await (const changes of this.#watch) await this.#apply(changes);
+      if (!this.#end) throw new ConureError('its watch has ended');
     } catch (error) {
-      this.#end ||= String(error);
+      this.#close(String(error));
       const isWanted = this.#options.signal?.aborted || (error as Json)['message'] === CLOSED;
       if (!isWanted && !await this.#report(error)) console.error('the cache has stopped:', error);
     }
   }
 
-  #close(): void {
-    this.#end ||= 'it is closed';
-    this.#watch.close();
+  #close(reason = 'it is closed'): void {
+    this.#end ||= reason;
+    this.#watch.return(undefined as never).catch(() => {}); // the generator of a subclass has no `close`
   }
 
   #checkedValues(): Map<string, string> {
@@ -1015,6 +1103,7 @@ class Follower {
   }
 
   async #apply(changes: Changes): Promise<void> {
+    if (this.#end) return;
     changes.forEach((value, key) => value === undefined ? this.#values.delete(key) : this.#values.set(key, value));
     this.#failure = '';
     try {
@@ -1047,6 +1136,7 @@ class Renewed {
   #validUntil = 0;
   readonly #ended = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #hasWarned = false; // since the last renewal
   readonly id: number;
   hasReportedLoss = false;
 
@@ -1070,7 +1160,7 @@ class Renewed {
     const reply = await this.#cluster.request('POST', `/leases/${this.id}`, {...options, timeoutMs});
     const exists = reply.status !== 404 && Boolean(checked(reply));
     this.#validUntil = exists ? sent + this.#ttlMs : 0;
-    if (exists) this.hasReportedLoss = false;
+    if (exists) this.hasReportedLoss = this.#hasWarned = false;
     return exists;
   };
 
@@ -1084,14 +1174,14 @@ class Renewed {
 
   /** Returns whether the lease was lost before. If no node responds, the clock decides. A lease does not age in an
    * outage, so the release goes on after a deadline. */
-  async release(path: string, deadlineMs?: number): Promise<boolean> {
+  async release(path: string, query: Query, deadlineMs?: number): Promise<boolean> {
     const cluster = this.#cluster, validUntil = this.#validUntil, ended = performance.now();
-    const limit = cluster.limit({deadlineMs});
-    const retryForMs = Math.min(limit.leftMs < Infinity ? Infinity : this.#ttlMs, cluster.retryForMs);
+    const limit = cluster.limit({deadlineMs}), maxMs = cluster.isClosed ? 2 * cluster.timeoutMs : Infinity;
+    const retryForMs = Math.min(limit.leftMs < Infinity ? Infinity : this.#ttlMs, cluster.retryForMs, maxMs);
     this.#end();
     const status = await new Promise<number>((resolve) => {
       const forgetDeadline = limit.atEnd(() => resolve(0));
-      cluster.request('DELETE', path, {retryForMs, deadlineMs: Infinity})
+      cluster.track(cluster.request('DELETE', path, {query, retryForMs, deadlineMs: Infinity}))
         .then((reply) => resolve(reply.status), () => resolve(0)).finally(forgetDeadline);
     });
     const wasRevoked = status === 404 && performance.now() < validUntil;
@@ -1109,10 +1199,19 @@ class Renewed {
 
   async #keepAlive(): Promise<void> {
     const {signal} = this.#ended;
-    const isLost = await this.renew({deadlineMs: Infinity, signal}).then(
-      (exists) => !exists, (error) => [401, 403].includes(error.status) && performance.now() >= this.#validUntil);
-    if (isLost) this.#end();
+    const goesOn = await this.renew({deadlineMs: Infinity, signal})
+      .catch((error) => signal.aborted || this.#outlasts(error));
+    if (!goesOn) this.#end();
     else if (!signal.aborted) this.#schedule();
+  }
+
+  /** A lease does not age in an outage. With any other failure, it is lost once its TTL has passed. */
+  #outlasts(error: unknown): boolean {
+    const status = statusOf(error);
+    if (error instanceof Unavailable && !isRefusal(status)) return true;
+    if (!this.#hasWarned) console.warn(`cannot renew the lease ${this.id}:`, error);
+    this.#hasWarned = true;
+    return status === 429 || status >= 500 || performance.now() < this.#validUntil;
   }
 }
 
@@ -1144,15 +1243,18 @@ class Acquisition {
   async run(): Promise<{fence: number; held: Renewed}> {
     try {
       for (;;) {
-        const sent = performance.now(), reply = await this.#wait();
+        const sent = performance.now(), {token} = this.#cluster, reply = await this.#wait();
         if (reply.status === 410) continue; // the lease has expired
+        if (reply.status === 422 && token !== this.#cluster.token) continue; // the place belongs to the old token
         const {fence, lease} = jsonOf(reply), held = new Renewed(this.#cluster, lease, this.#ttlMs);
+        if (this.#cluster.isClosed) throw new ConureError(CLOSED);
         if (await held.begin(sent, this.#limit)) return {fence, held};
       }
     } catch (error) {
       const {signal, leftMs} = this.#limit;
       const isAbandoned = signal?.aborted || (error instanceof Unavailable && leftMs < Infinity);
-      if (this.#mayHaveLease && (isAbandoned || this.#cluster.isClosed)) this.#withdraw().catch(() => {});
+      const mustWithdraw = this.#mayHaveLease && (isAbandoned || this.#cluster.isClosed);
+      if (mustWithdraw) this.#cluster.track(this.#withdraw()).catch(() => {});
       throw error;
     }
   }
@@ -1184,7 +1286,7 @@ class Acquisition {
     const wait = this.#waitUntil === undefined ? undefined : duration(waitMs);
     const query = {ttl: duration(this.#ttlMs), wait, client: this.#owner};
     const headers = {'Idempotency-Key': this.#key}, onAttempt = () => this.#mayHaveLease = true;
-    return this.#cluster.request('POST', this.#path, {...options, query, headers}, onAttempt);
+    return this.#cluster.request('POST', this.#path, {...options, query, headers, [ON_ATTEMPT]: onAttempt});
   }
 }
 
@@ -1195,24 +1297,31 @@ export class Client {
   readonly #held = new Map<number, Renewed>(); // the leases of locks
   readonly #leases = new Set<Lease>();
 
-  constructor(options?: ClientOptions);
-  constructor(servers: string | string[] | URL | undefined, options?: ClientOptions);
-  constructor(first?: ClientOptions | string | string[] | URL, second: ClientOptions = {}) {
+  constructor(options?: Settings);
+  constructor(servers: string | string[] | URL | undefined, options?: Settings);
+  constructor(first?: Settings | string | string[] | URL, second: Settings = {}) {
     const hasServers = first === undefined || typeof first === 'string' || Array.isArray(first) || first instanceof URL;
     const options = hasServers ? second : first;
-    checkOptions(options, 'servers', 'token', 'ca', 'cert', 'key', 'timeoutMs', 'retryForMs', 'deadlineMs',
-                 'maxConnections', 'maxWaiting');
-    this.#cluster = new Cluster(hasServers && first !== undefined ? {...options, servers: String(first)} : options);
+    checkOptions(options, ...CLIENT);
+    const settings = hasServers && first !== undefined ? {...options, servers: String(first)} : options;
+    this.#cluster = new Cluster(settings, (...request) => // without an override, no Response has to be built
+      this.request === plainRequest ? this.#cluster.run(...request) : this.request(...request).then(replyOf));
   }
 
-  /** Ends the client's requests, caches, watches, leases and waits for locks, so that the program can exit. */
-  close(): void {
+  /** Ends the client's requests, caches, watches, leases and waits for locks, so that the program can exit. Returns a
+   * Promise<void> for the revocations, which never rejects. The type lets a subclass keep `close(): void`. */
+  close(): any {
     this.#cluster.close();
     for (const lease of this.#leases) void lease.close();
+    return this.#cluster.finished();
   }
 
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
   }
 
   // ---- keys ----
@@ -1227,13 +1336,14 @@ export class Client {
   /** Returns the new revision. Without `ttlMs` or `lease`, the key is permanent. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<number> {
     checkOptions(options, 'ttlMs', 'lease', ...CONDITION);
-    try {
-      return await this.#put(key, value, options);
-    } catch (error) {
-      const held = this.#held.get(options.lease ?? 0);
-      if (held && error instanceof LockLost) held.hasReportedLoss = true;
-      throw error;
+    const {deadlineMs, signal, lease} = options, query = {key: nameOf(key), ttl: duration(options.ttlMs), lease};
+    const headers = condition(key, options), body = toBytes(value);
+    const reply = await this.#cluster.request('PUT', '/kv', {deadlineMs, signal, query, headers, body});
+    if (lease && reply.status === 404) {
+      this.#setReportedLoss(lease, true);
+      throw new LockLost(problemOf(reply)['detail'], 404);
     }
+    return parsed(`{"revision":${checked(reply).message.headers['x-conure-revision'] ?? 0}}`)['revision'];
   }
 
   async delete(key: Data, options: DeleteOptions = {}): Promise<void> {
@@ -1295,30 +1405,28 @@ export class Client {
     }
   }
 
-  async #put(key: Data, value: Data, options: PutOptions): Promise<number> {
-    const {deadlineMs, signal, lease} = options, query = {key: nameOf(key), ttl: duration(options.ttlMs), lease};
-    const headers = condition(key, options), body = toBytes(value);
-    const reply = await this.#cluster.request('PUT', '/kv', {deadlineMs, signal, query, headers, body});
-    if (lease && reply.status === 404) throw new LockLost(problemOf(reply)['detail'], 404);
-    return parsed(`{"revision":${checked(reply).message.headers['x-conure-revision'] ?? 0}}`)['revision'];
+  #setReportedLoss(lease: number, isReported: boolean): void {
+    const held = this.#held.get(lease);
+    if (held) held.hasReportedLoss = isReported;
   }
 
   async #putWithSameExpiry(key: Data, value: string, {lease, revision: ifRevision}: Json, limit: Limit): Promise<void> {
     try {
-      await this.#put(key, value, {...limit.rest, lease, ifRevision});
+      await this.put(key, value, {...limit.rest, lease, ifRevision});
     } catch (error) {
       if (!(error instanceof LockLost)) throw error; // or it is that of a key with a TTL, which no write can name
+      this.#setReportedLoss(lease, false); // the program has not seen this error
       const reply = await this.#cluster.request('GET', `/leases/${lease}`, limit.rest);
       const ttlMs = reply.status === 404 ? 0 : 1000 * jsonOf(reply)['remaining_s'];
       // That is the shortest TTL, with which frequent updates would keep the key forever.
       if (ttlMs < 1000) throw new Conflict('the key is about to expire');
-      await this.#put(key, value, {...limit.rest, ttlMs, ifRevision});
+      await this.put(key, value, {...limit.rest, ttlMs, ifRevision});
     }
   }
 
   /** A range also shows the lease, and a 404 from a wrong URL does not look like a missing key. */
   async #read(key: Data, options: GetOptions): Promise<Json | undefined> {
-    const start = nameOf(key), end = concat([start, new Uint8Array(1)]);
+    const start = nameOf(key), end = isBytes(start) ? concat([start, new Uint8Array(1)]) : `${start}\0`;
     return (await this.#range({start, end, leases: 'true'}, options)).keys[0];
   }
 
@@ -1370,10 +1478,15 @@ export class Client {
       const {id} = jsonOf(await this.#cluster.request('POST', '/leases', {...limit.rest, query}));
       const held = new Renewed(this.#cluster, id, ttlMs), {check, renew, wait} = held;
       if (!await held.begin(sent, limit)) continue;
-      const close = async () => void (this.#leases.delete(lease) && await held.release(`/leases/${id}`));
+      let released: Promise<unknown> | undefined;
+      const close = async () => {
+        this.#leases.delete(lease);
+        await (released ??= held.release(`/leases/${id}`, {}));
+      };
       const lease: Lease = {id, check, renew, wait, close, [Symbol.asyncDispose]: close};
       this.#leases.add(lease);
-      return lease;
+      if (!this.#cluster.isClosed) return lease;
+      await close();
     }
     throw new ConureError(CLOSED);
   }
@@ -1385,14 +1498,14 @@ export class Client {
     checkOptions(options, 'ttlMs', 'waitMs', 'owner', ...CALL);
     if (typeof work !== 'function') throw new TypeError('work must be a function, as in lock(name, work, options)');
     const path = `/locks/${percentEncoded(name)}`;
-    const {fence, held} = await new Acquisition(this.#cluster, path, options).run();
+    const {fence, held} = await this.#cluster.track(new Acquisition(this.#cluster, path, options).run());
     let result: T, wasLost: boolean;
     this.#held.set(held.id, held);
     try {
       result = await work({fence, lease: held.id, check: held.check, renew: held.renew});
     } finally {
       this.#held.delete(held.id);
-      wasLost = await held.release(`${path}?lease=${held.id}`, options.deadlineMs);
+      wasLost = await held.release(path, {lease: held.id}, options.deadlineMs);
     }
     if (wasLost && !held.hasReportedLoss) {
       throw new LockLost('the lock was lost before the end of its work, so another client may have held it');
@@ -1405,7 +1518,7 @@ export class Client {
   /** Any request of the HTTP API. Returns the first response that is final. */
   async request(method: string, path: string, options: RequestOptions = {}): Promise<Result> {
     checkOptions(options, 'query', 'headers', 'body', 'timeoutMs', 'retryForMs', 'stream', ...CALL);
-    const reply = await this.#cluster.request(method, path, options);
+    const reply = await this.#cluster.run(method, path, options);
     return resultOf(reply, Boolean(options.stream) && reply.status === 200);
   }
 
@@ -1414,3 +1527,5 @@ export class Client {
     this.#cluster.rotation.leave(failed);
   }
 }
+
+const plainRequest = Client.prototype.request;
