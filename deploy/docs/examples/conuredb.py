@@ -13,13 +13,16 @@ import functools
 import json
 import logging
 import math
+import multiprocessing
 import os
+import queue
 import random
 import re
 import socket
 import sys
 import threading
 import time
+import types
 import urllib.parse
 import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
@@ -40,11 +43,13 @@ _LOCK_WAITS_MAX = 1024  # a node accepts no more from one client
 _PROBE_S = 0.2  # between the attempts of a lane in which all nodes have failed
 _WIDTH_MIN, _WIDTH_STEP = 16, 4  # attempts in flight after failures, and how many more after each round of successes
 _BURST_S, _STALL_S = 60, 3  # how long a queue may exceed its limit, and how long without any success
+_FORK_S = 0.1  # in which a forked process finds out whether multiprocessing has started it
 _DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honour an idempotency key
 _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
 _BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
 _CLOSED = "the client is closed"
+_MAIN_THREAD = threading.main_thread().ident
 _UNSET: Any = object()
 _log = logging.getLogger("conuredb")
 
@@ -143,6 +148,10 @@ def _checked(response: requests.Response) -> requests.Response:
     return response
 
 
+def _is_refusal(status: int) -> bool:
+    return 400 <= status < 500 and status != 429
+
+
 def _events(chunks: Iterable[bytes]) -> Iterator[dict[str, str]]:
     """Parses server-sent events. The lines are split as bytes, because text would also be split at U+2028."""
     event: dict[str, str] = {}
@@ -179,9 +188,10 @@ class _Deadline:
 def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterator[bytes]:
     """Reads the body. `timeout` gives the silence that is allowed before the next chunk."""
     chunks = response.iter_content(8192)  # a slow link overruns a deadline by one chunk
+    raw: Any = response.raw
     while (seconds := timeout()) > 0:
         with contextlib.suppress(AttributeError):  # the connection is already released
-            response.raw.connection.sock.settimeout(seconds)
+            raw.connection.sock.settimeout(seconds)
         if (chunk := next(chunks, None)) is None:
             return
         yield chunk
@@ -278,8 +288,9 @@ class _Lane:
             waiter.set()
         if self._waiting and width < self._size and not self._has_timer:
             timer = threading.Timer(_PROBE_S, self._on_timer)
-            timer.daemon = self._has_timer = True
+            timer.daemon = True
             timer.start()
+            self._has_timer = True
 
     def _on_timer(self) -> None:
         with self._mutex:
@@ -294,8 +305,9 @@ class _Lane:
             waiter.set()
 
 
-def _lane_of(method: str, path: str, params: Any) -> str:
-    """One kind of request can hang while another works, and the renewal of a lease must not queue behind either."""
+def _lane_of(method: str, path: str, params: Any, body: Any) -> str:
+    """One kind of request can hang while another works, and the renewal of a lease must not queue behind either.
+    A full disk refuses "writes" first, then small "deletes", but never "prefixes"."""
     def has(name: str) -> bool:
         return f"{name}=" in path or isinstance(params, Mapping) and bool(params.get(name))
 
@@ -305,21 +317,38 @@ def _lane_of(method: str, path: str, params: Any) -> str:
         return "local" if path == "/whoami" or has("stale") else "reads"  # local: it needs no quorum
     if path.startswith("/locks/") and has("wait"):
         return "waits"
-    return "leases" if path.startswith("/leases/") or (method, path[:7]) == ("DELETE", "/locks/") else "writes"
+    if path.startswith("/leases/") or (method, path[:7]) == ("DELETE", "/locks/"):
+        return "leases"
+    if method == "DELETE":
+        return "prefixes" if has("prefix") else "deletes"
+    if path != "/txn" or not body or "'put':" in (steps := str(body)):
+        return "writes"
+    return "deletes" if "'delete':" in steps else "reads"
 
 
 class _Connections:
     """What a client has open in one process."""
 
     def __init__(self, servers: list[str], max_connections: int, max_waiting: int) -> None:
-        sizes = dict.fromkeys(["reads", "local", "writes", "leases", "watches"], max_connections)
+        sizes = dict.fromkeys(["reads", "local", "writes", "deletes", "prefixes", "leases", "watches"], max_connections)
         sizes["waits"] = _LOCK_WAITS_MAX
         self.lanes = {name: _Lane(servers, size, max_waiting) for name, size in sizes.items()}
-        self.session = requests.Session()
-        for scheme in "http://", "https://":
-            adapter = requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=4 * max_connections)
-            self.session.mount(scheme, adapter)
         self.leases: dict[int, _Renewed] = {}
+        self._pool_size = 4 * max_connections
+        self.session = self._new_session()
+
+    def hang_up(self) -> None:
+        """A signal handler may have interrupted a request that holds a lock of urllib3. So the requests that are in
+        progress close their session themselves."""
+        old, self.session = self.session, self._new_session()
+        if not any(lane._running for lane in self.lanes.values()):
+            old.close()
+
+    def _new_session(self) -> requests.Session:
+        session = requests.Session()
+        for scheme in "http://", "https://":
+            session.mount(scheme, requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=self._pool_size))
+        return session
 
 
 # ---- forks ----
@@ -344,19 +373,32 @@ class _PerProcess(Generic[_T]):
 
 _streams: set["_Stream"] = set()  # that are connected
 _caches: set["Cache"] = set()  # that a forked process continues
+_notifying = threading.local()  # its `cache` is that whose callback the thread is running
 
 
 def _after_fork() -> None:
-    """A program may use only `on_change`, so its cache cannot wait for the first read."""
+    """A process that a callback has started must not run that callback again, or processes would multiply."""
     while _streams:
         _streams.pop().disown()
+    if forking := getattr(_notifying, "cache", None):
+        forking._on_change = lambda _: None
     for cache in _caches.copy():
-        cache._start()
+        if isinstance(cache._watch, Watch):  # under gevent, the parent's thread also runs here
+            cache._watch._stream.is_closed = True
+        if threading.get_ident() != _MAIN_THREAD:  # a callback that is still running may have started this thread
+            cache._must_notify = False
+        if forking:
+            _caches.discard(cache)
+        else:  # a server's worker may use only on_change, so its cache cannot wait for the first read
+            cache._start(delay=_FORK_S)
 
 
 def _in_background(function: Callable[..., object], *arguments: Any) -> None:
-    """Thread.start would wait for the thread. Under gevent, all greenlets would then run in the middle of a fork."""
-    _thread.start_new_thread(function, arguments)
+    """A program can join only a Thread. But under gevent, its start would run all greenlets in the middle of a fork."""
+    if isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
+        threading.Thread(target=function, args=arguments, name="conuredb", daemon=True).start()
+    else:
+        _thread.start_new_thread(function, arguments)
 
 
 def _is_uwsgi_loading() -> bool:
@@ -398,8 +440,8 @@ def _server_urls(servers: str | Iterable[str] | None) -> list[str]:
 class Client(contextlib.AbstractContextManager["Client"]):
     """Each call takes `deadline`: the seconds after which it raises Unavailable. The default is the client's."""
 
-    def __init__(self, servers: str | Iterable[str] | None = None, *, token: str | None = None, ca: str | None = None,
-                 cert: tuple[str, str] | None = None, timeout: float = 3, retry_for: float = 120,
+    def __init__(self, servers: str | Iterable[str] | None = None, *, token: str | Callable[[], str] | None = None,
+                 ca: str | None = None, cert: tuple[str, str] | None = None, timeout: float = 3, retry_for: float = 120,
                  deadline: float | None = None, max_connections: int = 128, max_waiting: int = 10_000) -> None:
         urls = _server_urls(servers)
         if retry_for > 300:
@@ -409,7 +451,10 @@ class Client(contextlib.AbstractContextManager["Client"]):
         if not (ca or os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")):
             ca = os.environ.get("CONURE_CACERT")
         self._servers = urls
-        self._token = (os.environ.get("CONURE_TOKEN", "") if token is None else token).strip()
+        token = os.environ.get("CONURE_TOKEN", "") if token is None else token
+        self._read_token: Callable[[], str] | None = token if callable(token) else None
+        self._token = "" if callable(token) else token.strip()
+        self._has_warned = False  # since the token was last read
         self._tls: dict[str, Any] = {"verify": ca or True, "cert": cert}  # the environment overrides a session's
         self._timeout, self._retry_for = timeout or 3600, retry_for
         self._default_deadline = math.inf if deadline is None else deadline
@@ -422,22 +467,40 @@ class Client(contextlib.AbstractContextManager["Client"]):
         """Ends the client's caches, watches, leases, retries and waits for locks, within seconds."""
         self._is_closed = True
         connections = self._connections.get()
+        connections.hang_up()
         for lane in connections.lanes.values():
             lane.close()
         for stream in _streams.copy():
             if stream.client is self:
                 stream.hang_up()
-        limit = _Deadline(self._timeout)  # for all leases together
+        limit = _Deadline(2 * self._timeout)  # for all leases together; the first node may be silent
         for lease in connections.leases.copy().values():
             if isinstance(lease, Lease):
                 lease.close(deadline=limit.left())
-        connections.session.close()
+        connections.hang_up()
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     def _deadline(self, seconds: float | None) -> _Deadline:
         return _Deadline(self._default_deadline if seconds is None else seconds)
+
+    def _rest(self, limit: _Deadline) -> dict[str, Any]:
+        """The arguments that pass a deadline on. A subclass that uses no deadlines need not accept one."""
+        return {} if limit.end == self._default_deadline == math.inf else {"deadline": limit.left()}
+
+    def _current_token(self) -> str:
+        """A file can be empty or missing while it is being replaced, so the previous token stands in."""
+        try:
+            if self._read_token:
+                self._token, self._has_warned = self._read_token().lstrip("\ufeff").strip() or self._token, False
+        except Exception as error:
+            if not self._token:
+                raise Error(f"cannot get the token as a string: {error!r}") from error
+            if not self._has_warned:
+                _log.warning("keeping the previous token after: %r", error)
+            self._has_warned = True
+        return self._token
 
     # ---- keys ----
 
@@ -450,12 +513,13 @@ class Client(contextlib.AbstractContextManager["Client"]):
             if_unchanged: Entry | None = _UNSET, if_revision: int | None = None, deadline: float | None = None) -> int:
         """Returns the new revision. Without `ttl` or `lease`, the key is permanent. `if_unchanged` takes the result
         of `get`, also None. Revision 0 is a missing key."""
-        try:
-            return self._put(key, value, _condition(key, if_revision, if_unchanged), deadline, ttl=ttl, lease=lease)
-        except LockLost:
-            if held := self._connections.get().leases.get(lease or 0):
-                held._has_reported_loss = True
-            raise
+        headers = _condition(key, if_revision, if_unchanged)
+        params = {"key": to_bytes(key), "ttl": _duration(ttl), "lease": lease}
+        response = self.request("PUT", "/kv", headers=headers, params=params, data=to_bytes(value), deadline=deadline)
+        if lease and response.status_code == 404:
+            self._set_reported_loss(lease, True)
+            raise LockLost(_problem(response).get("detail", "no such lease"), 404)
+        return int(_checked(response).headers["X-Conure-Revision"])
 
     def delete(self, key: str | bytes, *, if_unchanged: Entry | None = _UNSET, if_revision: int | None = None,
                deadline: float | None = None) -> None:
@@ -468,8 +532,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
         return int(_checked(response).json()["deleted"])
 
     def scan(self, prefix: str | bytes, *, after: str | bytes | None = None, limit: int | None = None,
-             at: int | None = None, stale: bool = False, deadline: float | None = None) -> Page:
-        """The keys in order, all at one revision. Further pages take the first page's revision as `at`."""
+             at: int | None = None, stale: bool = False, deadline: float | None = None) -> Page | Any:
+        """The keys in order, all at one revision. Further pages take the first page's revision as `at`. The result is
+        always a Page; Any lets a program assign a plain list to the same variable."""
         keys, summary = self._range(deadline, prefix=to_bytes(prefix), after=after and to_bytes(after), limit=limit,
                                     at=at, stale=(stale and at is None) or None)
         page = Page(map(_entry, keys))
@@ -501,9 +566,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
                 if value is not None and ttl is None and "lease" in old:
                     self._put_with_same_expiry(key, value, old["lease"], revision, limit)
                 elif value is not None:
-                    self.put(key, value, ttl=ttl, if_revision=revision, deadline=limit.left())
+                    self.put(key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
                 elif old:
-                    self.delete(key, if_revision=revision, deadline=limit.left())
+                    self.delete(key, if_revision=revision, **self._rest(limit))
                 return value
             except Conflict:
                 pause = min(2 * pause, 0.5)
@@ -511,24 +576,20 @@ class Client(contextlib.AbstractContextManager["Client"]):
                     raise
             time.sleep(random.uniform(0, pause))
 
-    def _put(self, key: str | bytes, value: str | bytes, headers: dict[str, str], deadline: float | None, *,
-             ttl: float | None = None, lease: int | None = None) -> int:
-        params = {"key": to_bytes(key), "ttl": _duration(ttl), "lease": lease}
-        response = self.request("PUT", "/kv", headers=headers, params=params, data=to_bytes(value), deadline=deadline)
-        if lease and response.status_code == 404:
-            raise LockLost(_problem(response).get("detail", "no such lease"), 404)
-        return int(_checked(response).headers["X-Conure-Revision"])
+    def _set_reported_loss(self, lease: int, is_reported: bool) -> None:
+        if held := self._connections.get().leases.get(lease):
+            held._has_reported_loss = is_reported
 
     def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int, limit: _Deadline) -> None:
-        headers = _condition(key, revision, _UNSET)
         try:
-            self._put(key, value, headers, limit.left(), lease=lease)
+            self.put(key, value, lease=lease, if_revision=revision, **self._rest(limit))
         except LockLost:  # or it is the private lease of a key with a TTL, which no write can name
+            self._set_reported_loss(lease, False)  # the program has not seen this error
             response = self.request("GET", f"/leases/{lease}", deadline=limit.left())
             remaining = 0 if response.status_code == 404 else _checked(response).json()["remaining_s"]
             if remaining < 1:  # the shortest TTL, with which frequent updates would keep the key forever
                 raise Conflict("the key is about to expire") from None
-            self._put(key, value, headers, limit.left(), ttl=remaining)
+            self.put(key, value, ttl=remaining, if_revision=revision, **self._rest(limit))
 
     def _read(self, key: str | bytes, deadline: float | None, **params: Any) -> dict[str, Any]:
         """A range also shows the lease, and a 404 from a wrong URL does not look like a missing key."""
@@ -551,7 +612,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
         raises, so do the cache's reads until the next change, unless there is `on_error`."""
         return Cache(self, prefix, on_change, on_error, deadline)
 
-    def watch(self, prefix: str | bytes, *, deadline: float | None = None) -> "Watch":
+    def watch(self, prefix: str | bytes, *, deadline: float | None = None) -> "Watch | Any":
         """Yields all keys under the prefix, and then the changes of each revision. An outage only delays them. If the
         history has lost some, it yields all keys again, and those that were deleted. `deadline` is for the first."""
         return Watch(_Stream(self, prefix), deadline)
@@ -567,7 +628,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
             lease = Lease(self, _checked(response).json()["id"], ttl)
             if lease._begin(sent, limit):
                 lease._start_renewals()
-                return lease
+                if not self._is_closed:
+                    return lease
+                lease.close()
         raise Error(_CLOSED)
 
     @contextlib.contextmanager
@@ -587,7 +650,7 @@ class Client(contextlib.AbstractContextManager["Client"]):
             lock._start_renewals()
             yield lock
         finally:
-            was_lost = lock._release(f"{path}?lease={lock.lease}", deadline)
+            was_lost = lock._release(path, deadline, lease=lock.lease)
         if was_lost and not lock._has_reported_loss:
             raise LockLost("the lock was lost before the end of its block, so another client may have held it")
 
@@ -611,19 +674,19 @@ class Client(contextlib.AbstractContextManager["Client"]):
         if (left := limit.left()) <= 0:
             raise requests.ConnectTimeout("timed out")
         timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
-        settings: dict[str, Any] = self._tls | {"auth": self._authorize} | options
+        settings: dict[str, Any] = self._tls | options
         settings |= {"timeout": timeouts, "stream": True, "allow_redirects": False}
-        response = self._connections.get().session.request(method, url, **settings)
-        if not (options.get("stream") and response.status_code == 200):
-            with response:
-                response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
-        return response
-
-    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
-        """A plain header would lose against ~/.netrc."""
-        if self._token:
-            request.headers["Authorization"] = f"Bearer {self._token}"
-        return request
+        connections = self._connections.get()
+        session = connections.session
+        try:
+            response = session.request(method, url, **settings)
+            if not (options.get("stream") and response.status_code == 200):
+                with response:
+                    response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
+            return response
+        finally:
+            if session is not connections.session:
+                session.close()
 
 
 class _Call:
@@ -631,9 +694,10 @@ class _Call:
 
     def __init__(self, client: Client, method: str, path: str, options: dict[str, Any], timeout: float,
                  limit: _Deadline) -> None:
-        self._client, self._method, self._path, self._options = client, method, path, options
-        self._timeout, self._limit = timeout, limit
-        self._kind = _lane_of(method, path, options.get("params"))
+        self._client, self._method, self._path, self._timeout, self._limit = client, method, path, timeout, limit
+        self._options = {"auth": self._authorize} | options
+        self._token = self._first_token = client._current_token()  # an idempotency key belongs to one token
+        self._kind = _lane_of(method, path, options.get("params"), options.get("json"))
         self._lane = client._connections.get().lanes[self._kind]
         self._rotation = client._local_rotation if self._kind == "local" else client._rotation
         self._misconfigured: set[str] = set()
@@ -652,6 +716,7 @@ class _Call:
         servers = len(self._client._servers)
         may_repeat = self._method in ("GET", "HEAD") or _DEDUPLICATED.match(self._path)
         retry_until = min(time.monotonic() + retry_for, self._limit.last_start)
+        is_release = (self._kind, self._method) == ("leases", "DELETE")  # it still tries each node after `close`
         attempts = 0
         while True:
             with self._lane.turn(retry_until, self._limit.last_start):
@@ -660,9 +725,11 @@ class _Call:
                 return outcome
             if len(self._misconfigured) > servers / 2:  # a single one is only a failed node
                 raise Error(f"cannot use the nodes: {outcome}")
-            if self._is_unknown and not may_repeat or self._client._is_closed:
+            attempts += 1
+            may_go_on = not self._client._is_closed or is_release and attempts <= servers
+            if self._is_unknown and not may_repeat or not may_go_on:
                 raise Unavailable(outcome)
-            if (attempts := attempts + 1) > servers:
+            if attempts > servers:
                 time.sleep(max(min(random.uniform(0.1, 0.3), retry_until - time.monotonic()), 0))
             if time.monotonic() >= retry_until:
                 raise Unavailable(outcome)
@@ -674,6 +741,8 @@ class _Call:
                                           **self._options)
             status = response.status_code
             leader = response.headers.get("Location") or _problem(response).get("leader_url") or ""
+            if status == 401 and self._takes_new_token():
+                return f"{server}: the token has been replaced"
             if status not in _RETRIED and not (status == 409 and leader):
                 return self._accept(response)
             self._is_unknown |= status in (502, 504)
@@ -684,6 +753,19 @@ class _Call:
             if isinstance(error, ValueError):  # the request itself is invalid
                 raise
             return self._judge(server, error)
+
+    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+        """A plain header would lose against ~/.netrc."""
+        if self._token:
+            request.headers["Authorization"] = f"Bearer {self._token}"
+        return request
+
+    def _takes_new_token(self) -> bool:
+        """Only once, so that a function with a new wrong token each time causes no flood."""
+        if self._token != self._first_token:
+            return False
+        self._token = self._client._current_token()
+        return self._token != self._first_token
 
     def _accept(self, response: requests.Response) -> requests.Response:
         self._lane.succeed()
@@ -716,9 +798,12 @@ class _Call:
         self._misconfigured.add(server)
         return f"{server}: {reason}"
 
+    def _ask(self, url: str, timeout: float) -> requests.Response:
+        return self._client._send("GET", url, timeout, self._limit, auth=self._authorize)
+
     def _responds(self, server: str) -> bool:
         try:
-            return self._client._send("GET", server + "/whoami", 1, self._limit).status_code == 200
+            return self._ask(server + "/whoami", 1).status_code == 200
         except requests.RequestException:
             return False
 
@@ -726,7 +811,7 @@ class _Call:
         """Goes to the leader only if it is one of the servers, or a member with the same scheme."""
         leader = "/".join(location.split("/")[:3])
         if leader not in self._client._servers:
-            config = self._client._send("GET", server + "/raft/config", self._client._timeout, self._limit)
+            config = self._ask(server + "/raft/config", self._client._timeout)
             members = config.json()["servers"] if config.status_code == 200 else []
             if leader not in (each["http_url"] for each in members) or leader.split(":")[0] != server.split(":")[0]:
                 return False
@@ -759,7 +844,7 @@ class _Stream:
                 with self._connect() as chunks:
                     server = self.client._rotation.server
                     yield from self._revisions(_events(chunks))
-            except (Error, requests.RequestException) as error:
+            except Exception as error:
                 if self._has_ended():
                     break
                 if not self._outlasts(error, retry_until):
@@ -792,11 +877,11 @@ class _Stream:
 
     def _outlasts(self, error: Exception, retry_until: float) -> bool:
         """Once the program has the keys, only a refusal of this very request ends the watch."""
-        if not isinstance(error, Error):
-            return True
-        if self._may_fail:
-            return isinstance(error, Unavailable) and time.monotonic() + 0.3 < retry_until
-        return error.status == 429 or not 400 <= error.status < 500
+        if not self._may_fail:
+            return not (isinstance(error, Error) and _is_refusal(error.status))
+        if isinstance(error, Unavailable):
+            return time.monotonic() + 0.3 < retry_until
+        return isinstance(error, requests.RequestException) and not isinstance(error, ValueError)
 
     @contextlib.contextmanager
     def _connect(self) -> Iterator[Iterator[bytes]]:
@@ -863,21 +948,28 @@ class _Follower:
         self.mutex = threading.Lock()  # for the values
         self.starting = threading.RLock()  # on_change reads the cache meanwhile
         self.is_starting = self.has_started = False
+        self.is_used = False  # this process has created or read the cache
         self.has_notified = threading.Event()
+        self._parent = multiprocessing.parent_process()
+
+    def is_wanted(self) -> bool:
+        return self.is_used or multiprocessing.parent_process() is self._parent
 
 
 class Cache(contextlib.AbstractContextManager["Cache"]):
     """During an outage, it has the last state. If it can no longer follow, each read raises an Error. A forked
-    process lists the keys again, and has a thread of its own."""
+    process lists the keys again, and has a thread of its own. If multiprocessing or a callback has started that
+    process, this happens at its first read."""
 
     def __init__(self, client: Client, prefix: str | bytes, on_change: Callable[["Cache"], object],
                  on_error: Callable[[Exception], object] | None, deadline: float | None) -> None:
         if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
             raise Error("a cache needs a thread: start uWSGI with --enable-threads")
         self._client, self._prefix, self._on_change, self._on_error = client, prefix, on_change, on_error
-        self._watch = client.watch(prefix, deadline=deadline)
+        self._watch = client.watch(prefix, **{} if deadline is None else {"deadline": deadline})
         self._values = {key: value for key, value in next(self._watch).items() if value is not None}
         self._follower = _PerProcess(_Follower)
+        self._follower.get().is_used = True
         self._must_notify = True  # on_change has not seen these values
         self._unfinished: Changes = {}  # that a fork has interrupted
         self._failure = ""  # of on_change; the next change clears it
@@ -903,33 +995,36 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         """Ends the thread, and frees the connection."""
         self._end = self._end or "it is closed"
         _caches.discard(self)
-        self._watch.close()
+        with contextlib.suppress(ValueError):  # the generator of a subclass is running
+            self._watch.close()
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     def _checked_mutex(self) -> threading.Lock:
         follower = self._follower.get()
-        if not follower.has_started and not _is_uwsgi_loading():
+        if not (follower.is_used and follower.has_started) and not _is_uwsgi_loading():
             self._start_late()
         if reason := self._end or self._failure:
             raise Error(f"the cache has stopped: {reason}")
         return follower.mutex
 
-    def _start(self, is_continued: bool = True) -> None:
+    def _start(self, is_continued: bool = True, delay: float = 0) -> None:
         if self._unfinished:
             self._apply(self._unfinished)
         if is_continued:
-            self._watch._stream.is_closed = True  # under gevent, the parent's thread also runs here
             self._watch = Watch(_Stream(self._client, self._prefix, self._values))
-        self._follower.get().has_started = True
+        follower = self._follower.get()
         _caches.add(self)
-        _in_background(self._follow, self._watch, is_continued)
+        with follower.starting:
+            _in_background(self._follow, follower, self._watch, is_continued, delay)
+            follower.has_started = True  # without a thread, the next read tries again
 
     def _start_late(self) -> None:
         """The inherited values may be days old. A stale read renews them, also without a quorum."""
         follower = self._follower.get()
         with follower.starting:
+            follower.is_used = True
             if follower.is_starting or follower.has_started or self._end:
                 return
             follower.is_starting = True
@@ -941,13 +1036,24 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
             except Error as error:
                 _log.warning("the cache begins with the values of the parent process: %s", error)
             finally:
+                follower.is_starting = False
                 self._start()
 
-    def _follow(self, watch: Watch, is_continued: bool) -> None:
+    def _follow(self, follower: _Follower, watch: Watch, is_continued: bool, delay: float) -> None:
+        """multiprocessing sets parent_process only after the hooks of the fork. If that takes longer than the delay,
+        an unused cache follows, but `_notify` still does nothing."""
+        time.sleep(delay)
+        with follower.starting:
+            follower.has_started = follower.is_wanted()
+            if not follower.has_started:
+                _caches.discard(self)
+                return
         try:
             self._notify()
-            self._follower.get().has_notified.set()
+            follower.has_notified.set()
             for changes in watch:
+                if self._end or follower is not self._follower.get():  # the latter after a fork
+                    break
                 if is_continued:  # these are all keys
                     self._replace({key: value for key, value in changes.items() if value is not None})
                 else:
@@ -958,8 +1064,14 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
             self._end = repr(error)
             if str(error) != _CLOSED and not self._report(error):
                 _log.exception("the cache has stopped")
+        except BaseException as error:  # such as sys.exit in a callback, which ends only this thread
+            if follower is self._follower.get():
+                self._end = repr(error)
+                _log.exception("the cache has stopped")
+                self._report(Error(f"the cache has stopped: {error!r}"))
         finally:
-            if watch is self._watch:
+            follower.has_notified.set()
+            if follower is self._follower.get():
                 self.close()
 
     def _replace(self, values: dict[str, str]) -> None:
@@ -977,15 +1089,17 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         self._unfinished = {}
 
     def _notify(self) -> None:
-        if not self._must_notify or self._end:
+        if not self._must_notify or self._end or not self._follower.get().is_wanted():
             return
-        self._failure = ""
+        self._failure, outer, _notifying.cache = "", getattr(_notifying, "cache", None), self
         try:
             self._on_change(self)
         except Exception as error:
             if not self._end and not self._report(error):
                 self._failure = f"on_change has raised {error!r}; it resumes with the next change"
                 _log.exception("the cache has stopped until the next change")
+        finally:
+            _notifying.cache = outer
         self._must_notify = False
 
     def _report(self, error: Exception) -> bool:
@@ -1001,20 +1115,37 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
 
 # ---- leases and locks ----
 
+class _Latch:
+    """Like an Event, but a signal handler can set it while its own thread is in `set` or `wait`."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._tokens: queue.SimpleQueue[None] = queue.SimpleQueue()
+
+    def set(self) -> None:
+        self.is_set = True
+        self._tokens.put(None)
+
+    def wait(self, timeout: float | None) -> bool:
+        with contextlib.suppress(queue.Empty):
+            self._tokens.put(self._tokens.get(not self.is_set, timeout and max(timeout, 0)))  # for the next thread
+        return self.is_set
+
+
 class _Renewed:
     """A lease that a thread renews. It belongs to the process that has created it."""
 
     def __init__(self, client: Client, lease: int, ttl: float) -> None:
         self._client, self._id, self._ttl, self._pid = client, lease, ttl, os.getpid()
         self.valid_until = 0.0  # on the clock of time.monotonic
-        self._has_ended = threading.Event()
+        self._has_ended = _Latch()
         self._has_reported_loss = False
 
     def check(self) -> None:
         """The process may still be paused after this check. Only a fencing token protects against that."""
         if self._pid != os.getpid():
             raise LockLost("the lease belongs to the parent process")
-        if self._has_ended.is_set() or time.monotonic() >= self.valid_until:
+        if self._has_ended.is_set or time.monotonic() >= self.valid_until:
             self._has_reported_loss = True
             raise LockLost("the lease may have expired")
 
@@ -1038,32 +1169,41 @@ class _Renewed:
         _in_background(self._keep_alive)
 
     def _keep_alive(self) -> None:
-        while not self._has_ended.wait(self._ttl / 10) and self._pid == os.getpid():
-            try:
-                is_lost = not self.renew(deadline=self._ttl)
-            except Error as error:
-                is_lost = error.status in (401, 403) and time.monotonic() >= self.valid_until
-            if is_lost:
-                self._has_ended.set()
+        """A lease does not age in an outage. With any other failure, it is lost once its TTL has passed."""
+        exists, has_warned = True, False
+        try:
+            while exists and not self._has_ended.wait(self._ttl / 10) and self._pid == os.getpid():
+                try:
+                    exists, has_warned = self.renew(deadline=self._ttl), False
+                except Exception as error:
+                    status = error.status if isinstance(error, Error) else 0
+                    if isinstance(error, Unavailable) and not _is_refusal(status):
+                        continue
+                    if not has_warned:
+                        _log.warning("cannot renew the lease %s: %r", self._id, error)
+                    exists, has_warned = status == 429 or status >= 500 or time.monotonic() < self.valid_until, True
+        finally:
+            self._has_ended.set()
 
-    def _release(self, path: str, deadline: float | None) -> bool:
+    def _release(self, path: str, deadline: float | None, **params: int) -> bool:
         """Returns whether the lease was lost before. If no node responds, the clock decides."""
         if self._pid != os.getpid():
             return False
         valid_until, ended = self.valid_until, time.monotonic()
         self._has_ended.set()
-        self._client._connections.get().leases.pop(self._id, None)
         limit = self._client._deadline(deadline)
-        status = self._delete(path, min(self._ttl, self._client._retry_for), limit.left())
+        status = self._delete(path, params, min(self._ttl, self._client._retry_for), limit.left())
+        self._client._connections.get().leases.pop(self._id, None)  # until now, Client.close would have helped
         if not status and limit.end < math.inf:  # a lease does not age in an outage, so it would outlast that
-            _in_background(self._delete, path, self._client._retry_for, math.inf)
+            with contextlib.suppress(RuntimeError):  # Python is exiting
+                _in_background(self._delete, path, params, self._client._retry_for, math.inf)
         was_revoked = status == 404 and time.monotonic() < valid_until
         return was_revoked or (status != 200 and ended >= valid_until)
 
-    def _delete(self, path: str, retry_for: float, deadline: float) -> int:
+    def _delete(self, path: str, params: dict[str, int], retry_for: float, left: float) -> int:
         try:
-            return self._client.request("DELETE", path, retry_for=retry_for, deadline=deadline).status_code
-        except Error:
+            return self._client.request("DELETE", path, params=params, retry_for=retry_for, deadline=left).status_code
+        except (Error, OSError):  # such as a missing file of the CA
             return 0
 
 
@@ -1099,22 +1239,26 @@ class _Acquisition:
                  limit: _Deadline) -> None:
         self._client, self._path, self._ttl, self._owner = client, path, ttl, owner
         self._wait_until, self._limit = wait_until, limit
-        self._key, self._may_have_lease = "", False
+        self._key, self._may_have_lease = str(uuid.uuid4()), False
 
     def run(self) -> Lock:
         try:
             while True:
-                sent, response = time.monotonic(), self._wait()
-                if response.status_code != 410:  # the lease has expired
+                sent, token, response = time.monotonic(), self._client._token, self._wait()
+                has_lost_place = response.status_code == 422 and token != self._client._token
+                if response.status_code != 410 and not has_lost_place:  # 410: the lease has expired
                     granted, self._may_have_lease = _checked(response).json(), True
                     lock = Lock(self._client, granted["fence"], granted["lease"], self._ttl)
                     if lock._begin(sent, self._limit):
                         return lock
         except Error as error:
             if self._may_have_lease and self._client._is_closed:  # the program may be about to exit
-                self._withdraw()
+                self._withdraw(math.inf)
             elif self._may_have_lease and isinstance(error, Unavailable) and self._limit.end < math.inf:
-                _in_background(self._withdraw)
+                _in_background(self._withdraw, math.inf)
+            raise
+        except (SystemExit, KeyboardInterrupt):  # a signal has interrupted a request
+            self._withdraw(self._client._timeout)
             raise
 
     def _wait(self) -> requests.Response:
@@ -1134,11 +1278,11 @@ class _Acquisition:
             client.request("GET", "/whoami", deadline=limit.left())  # the wait goes on while any node responds
         raise Error(_CLOSED)
 
-    def _withdraw(self) -> None:
+    def _withdraw(self, deadline: float) -> None:
         """Otherwise, the lock might go to this request after the outage, and block all others for its TTL."""
         with contextlib.suppress(Error):
-            lease = _checked(self._ask(0.001, deadline=math.inf)).json()["lease"]
-            self._client.request("DELETE", self._path, params={"lease": lease}, deadline=math.inf)
+            lease = _checked(self._ask(0.001, deadline=deadline)).json()["lease"]
+            self._client.request("DELETE", self._path, params={"lease": lease}, deadline=deadline)
 
     def _ask(self, wait: float, **options: Any) -> requests.Response:
         params = {"ttl": _duration(self._ttl), "wait": self._wait_until and _duration(wait), "client": self._owner}
