@@ -32,7 +32,7 @@ select_group() {
     fuzzers) install clang libclang-rt-dev llvm ;;
     etcd) unpack etcd-server ;;
     system)
-        install git openssh-client btrfs-progs jq python3-requests node-typescript zsh
+        install git openssh-client btrfs-progs jq python3-requests python3-gevent mypy node-typescript node-undici zsh
         unpack nginx nginx-common e2fsprogs xfsprogs $promtool ;;
     browser)
         # Chromium needs a session bus, and the default one brings the services of systemd and D-Bus.

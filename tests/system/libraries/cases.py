@@ -17,12 +17,18 @@ from support.lib.pki import Pki
 from support.lib.relay import Relay
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
-from system.libraries.languages import LANGUAGES, WITHOUT_CAS, Driver, Failure
+from system.libraries.languages import LANGUAGES, WITHOUT_CAS, Driver, Failure, with_transport
 
 BUILD, LANGUAGE = os.path.abspath(sys.argv[1]), sys.argv[2]
 FOLDER = tempfile.TemporaryDirectory(prefix="conure-libraries-")
 COMMAND = LANGUAGES[LANGUAGE](FOLDER.name)
 PKI = Pki(FOLDER.name, ["127.0.0.1"])
+UNTIL = """
+import os, sys, threading, time
+def until(condition):
+    while not condition():
+        time.sleep(0.01)
+"""
 
 
 def only_in(language):
@@ -31,6 +37,7 @@ def only_in(language):
 
 class Case(unittest.TestCase):
     def driver(self, *servers, environment=None, **options):
+        options, environment = with_transport(options, environment or {}, PKI.ca)
         db = self.enterContext(Driver(COMMAND("driver"), environment))
         db.connect(servers=[getattr(server, "url", server) for server in servers], **options)
         return db
@@ -41,7 +48,7 @@ class Case(unittest.TestCase):
             yield
         self.assertRegex(caught.exception.kind, f"^({kind})$", caught.exception)
 
-    def server(self, respond):
+    def server(self, respond, port=0):
         """Its `requests` are the methods and the tokens. `respond` returns a status, headers and perhaps a body,
         or None to hang up."""
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -61,7 +68,7 @@ class Case(unittest.TestCase):
             def log_message(self, *_):
                 pass
 
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler))
         server.url, server.requests = f"http://127.0.0.1:{server.server_port}", []
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         self.addCleanup(server.shutdown)
@@ -101,20 +108,24 @@ class Secure(Case):
     def wait_for_watches(self, count):
         wait_for(f"the node has {count} watches", lambda: self.node.figures()["conure_http_watches"] == count)
 
-    def program(self, text, **environment):
-        """Runs a program with `conuredb`, the client `db` and `key`. It must exit by itself. Returns its output."""
+    def program(self, text, first="", **environment):
+        """Runs a program with `conuredb`, the client `db` and `key`, after the line `first`. It must exit by itself.
+        Returns its output."""
         if LANGUAGE == "python":
             name, start = "program.py", f"import conuredb\ndb, key = conuredb.Client(), {self.key!r}\n"
         else:
             name, start = "program.js", ("import assert from 'node:assert/strict';\n"
                                          "import * as conuredb from './conuredb.js';\n"
                                          f"const db = new conuredb.Client(), key = {self.key!r};\n")
-        pathlib.Path(FOLDER.name, name).write_text(start + textwrap.dedent(text))
+        pathlib.Path(FOLDER.name, name).write_text(f"{first}\n{start}{textwrap.dedent(text)}")
         settings = {"CONURE_SERVERS": self.node.url, "CONURE_TOKEN": self.token, "CONURE_CACERT": PKI.ca}
         done = subprocess.run(COMMAND("program"), env=WITHOUT_CAS | settings | environment, cwd=FOLDER.name, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_S)
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
+
+    def run_python(self, text, **environment):
+        return self.program(UNTIL + "if True:" + text, **environment)
 
 
 def main():

@@ -4,6 +4,7 @@ Each gets a line with its "result" or its "error". A watch, a cache and `many` a
 """
 import contextlib
 import json
+import pathlib
 import sys
 import threading
 
@@ -57,7 +58,9 @@ class Driver:
         page = self.db.scan(prefix, **options)
         return {"revision": page.revision, "more": page.more, "values": [entry.value for entry in page]}
 
-    def connect(self, cert=None, key=None, **options):
+    def connect(self, cert=None, key=None, token_file=None, **options):
+        if token_file:
+            options["token"] = pathlib.Path(token_file).read_text
         self.db = conuredb.Client(cert=cert and (cert, key), **options)
 
     def request(self, method, path):

@@ -14,7 +14,7 @@ const OPTIONS: Options = {
   ca: file('ca'), cert: file('cert'), key: file('key'), if_unchanged: () => ['ifUnchanged', entry],
   if_revision: same('ifRevision'), max_connections: same('maxConnections'), max_waiting: same('maxWaiting'),
   ttl: time('ttlMs'), wait: time('waitMs'), timeout: time('timeoutMs'), retry_for: time('retryForMs'),
-  deadline: time('deadlineMs')};
+  deadline: time('deadlineMs'), token_file: (path: string) => ['token', () => readFileSync(path, 'utf8')]};
 
 const plain = (_: string, value: unknown) =>
   value instanceof Map ? Object.fromEntries(value) : typeof value === 'bigint' ? `${value}n` : value ?? null;

@@ -25,7 +25,7 @@ from support.lib.pki import Pki
 from support.lib.process import frozen
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
-from system.libraries.languages import LANGUAGES, Driver
+from system.libraries.languages import LANGUAGES, Driver, with_transport
 from system.robustness.network import make_hosts
 
 HOSTS = make_hosts(3, use_loopback=False)
@@ -51,8 +51,9 @@ class Failover(unittest.TestCase):
 
     def client(self, leader):
         urls = [node.url for node in self.cluster.nodes]
-        db = self.enterContext(Driver(self.command))
-        db.connect(servers=urls[leader:] + urls[:leader], token=self.token, ca=self.pki.ca)
+        options, environment = with_transport({"ca": self.pki.ca}, {}, self.pki.ca)
+        db = self.enterContext(Driver(self.command, environment))
+        db.connect(servers=urls[leader:] + urls[:leader], token=self.token, **options)
         return db
 
     def scenario(self, fault):

@@ -8,22 +8,13 @@ import re
 
 from support.lib.ports import free_ports
 from support.lib.relay import Relay
-from system.libraries.cases import LANGUAGE, PKI, Secure, main, only_in
+from system.libraries.cases import FOLDER, LANGUAGE, PKI, UNTIL, Secure, main, only_in
 
 MANUAL = (pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/clients.md").read_text()
-UNTIL = """
-import os, sys, threading, time
-def until(condition):
-    while not condition():
-        time.sleep(0.01)
-"""
 
 
 @only_in("python")
 class Python(Secure):
-    def run_python(self, text, **environment):
-        return self.program(UNTIL + "if True:" + text, **environment)
-
     def test_forked_worker_has_its_own_connections_and_follows(self):
         """libc's fork, as in uWSGI, does not tell Python. A program that only has on_change needs that."""
         for fork, read in ("os.fork", "seen[-1]"), ("ctypes.PyDLL(None).fork", "cache.get(key)"):
@@ -273,7 +264,7 @@ class Manual(Secure):
     def test_excerpts(self):
         """installed.py runs the first one, which connects."""
         fence, start, end, expected = {
-            "python": ("python", UNTIL + "import asyncio, contextlib\n", """
+            "python": ("python", UNTIL + "import asyncio, contextlib, pathlib\n", """
 threading.excepthook = lambda failure: print(failure.exc_value)
 threading.Thread(target=register).start()
 until(lambda: db.get("shop/servers/web1"))
@@ -282,9 +273,11 @@ db.request("DELETE", "/leases/" + db.request("GET", "/leases").text.split('"id":
 until(lambda: db.get("shop/servers/web1") not in (None, first))
 print(asyncio.run(discount()))
 db.close()""", r"True\n\[Entry\(key='shop/stock', value='9'.*\]\nNone\nthe client is closed\n"),
-            "typescript": ("ts", "", "", "true\n")}[LANGUAGE]
+            "typescript": ("ts", "import {readFileSync} from 'node:fs';\n", "await rotating.put('shop/a', '');",
+                           "true\n")}[LANGUAGE]
         excerpts = "".join(re.findall(rf"```{fence}\n(.*?)```", MANUAL, re.S)[1:])
         token = self.node.shell("token", "create", "shop", "--all")
+        pathlib.Path(FOLDER.name, "shop.token").write_text(f"{token}\n")
         self.node.shell("put", "shop/open", "yes")
         self.assertRegex(self.program(start + excerpts + end, CONURE_TOKEN=token), f"^{expected}$")
 

@@ -18,11 +18,32 @@ TSC = "tsc --strict --skipLibCheck --target es2022 --module es2022 --moduleResol
 NODE_TYPES = "declare module 'node:*';\ndeclare const process: any;\n"  # only Debian's Node.js includes the real ones
 WITHOUT_CAS = {name: value for name, value in os.environ.items()  # these take precedence over CONURE_CACERT
                if name not in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")}
+RELEASES = {"0.8": "d56d350e", "0.9": "46ebca4b"}
+RELEASE = os.environ.get("CONURE_CLIENT")  # whose client file to use instead of today's, without examples or a driver
+TRANSPORT = os.environ.get("CONURE_TRANSPORT")  # "fetch" or "http"; without it, only a case with a CA uses node:http
+
+
+def sources(folder, suffix):
+    if not RELEASE:
+        return [*EXAMPLES.glob(f"*.{suffix}"), HERE / f"driver.{suffix}"]
+    path = pathlib.Path(tempfile.mkdtemp(dir=folder), f"conuredb.{suffix}")
+    path.write_bytes(subprocess.check_output(["git", "-C", EXAMPLES, "show", f"{RELEASES[RELEASE]}:./{path.name}"]))
+    return [path]
+
+
+def with_transport(options, environment, ca):
+    """The options and the environment with which TypeScript's client takes TRANSPORT."""
+    if TRANSPORT == "http":
+        return {"ca": ca} | options, environment
+    if TRANSPORT == "fetch" and "ca" in options and "cert" not in options:
+        options = dict(options)
+        return options, environment | {"NODE_EXTRA_CA_CERTS": options.pop("ca")}
+    return options, environment
 
 
 def python(folder):
     """Returns a function that gives the command for the name of a program."""
-    for path in [*EXAMPLES.glob("*.py"), HERE / "driver.py"]:
+    for path in sources(folder, "py"):
         shutil.copy(path, folder)
     return lambda name: [sys.executable, "-B", f"{folder}/{name}.py"]
 
@@ -30,7 +51,7 @@ def python(folder):
 def typescript(folder):
     """Also checks the types. Debian's compiler and Node.js are too old for imports that end in .ts."""
     folder = pathlib.Path(folder)
-    for path in [*EXAMPLES.glob("*.ts"), HERE / "driver.ts"]:
+    for path in sources(folder, "ts"):
         (folder / path.name).write_text(path.read_text().replace(".ts';", ".js';"))
     (folder / "node.d.ts").write_text(NODE_TYPES)
     (folder / "package.json").write_text('{"type": "module"}')

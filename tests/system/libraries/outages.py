@@ -4,13 +4,20 @@
 usage: outages.py BUILD python|typescript [CLASS[.TEST]]
 """
 import collections
+import ctypes
+import os
+import shutil
+import subprocess
+import tempfile
 import threading
 import time
 
+from support.lib.node import Node
 from support.lib.relay import Relay
 from support.lib.timing import PATIENCE_S, exceeds, wait_for
-from system.libraries.cases import Case, Secure, main
+from system.libraries.cases import BUILD, Case, Secure, main
 
+CLONE_NEWNS = 0x20000
 EMPTY = 200, {}, b'{"count":0,"more":false,"revision":1}\n'
 
 
@@ -121,6 +128,10 @@ class Bounds(Case):
         wait_for("a read hangs", lambda: len(server.requests) == 3)
         self.assertIsNone(db.get("key", stale=True))
         self.assertEqual(db.request("POST", "/leases/1"), 200)
+        db.delete("key")
+        db.many(2, "delete", "hangs")
+        wait_for("a delete hangs", lambda: len(server.requests) == 7)
+        self.assertEqual(db.request("DELETE", "/kv?prefix=key"), 200)
 
     def test_only_probes_go_out_in_an_outage(self):
         servers = [self.server(lambda _: EMPTY if self.has_recovered.is_set() else (503, {})) for _ in range(3)]
@@ -186,6 +197,31 @@ class Bounds(Case):
         wait_for("a read hangs", lambda: server.requests)
         db.close()
         self.assertEqual(outcomes(db, 1), {"Unavailable": 1})
+
+
+class FullDisk(Case):
+    def test_retried_puts_do_not_delay_what_frees_the_disk(self):
+        """In one queue with the puts, of which five a second are tried, each call would miss its deadline."""
+        if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.call(["mount", "--make-rprivate", "/"]):
+            self.skipTest("no right to mount")
+        disk = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.check_call(["mount", "-t", "tmpfs", "-o", "mode=0700,size=300m", "tmpfs", disk])
+        self.addCleanup(subprocess.check_call, ["umount", "--lazy", disk])
+        node = self.enterContext(Node(BUILD, has_etcd=False, folder=disk))
+        node.expect_limits("disk_space")
+        db = self.driver(node)
+        for name in "abcd":
+            db.put(f"old/{name}", "x" * 10_000)
+        with open(f"{disk}/filler", "wb") as filler:
+            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - 2**20)
+        wait_for("a put is refused", lambda: db.many(1, "put", f"new/{time.time()}", "x" * 100_000, deadline=1)
+                 or db.change() != "ok")
+        db.many(300, "put", "refused", "x")
+        self.assertEqual(len(db.txn([], [{"get": {"key": "old/a"}}], [], deadline=10)["entries"]), 1)
+        db.delete("old/a", deadline=10)
+        db.txn([], [{"delete": {"key": "old/b"}}], [], deadline=10)
+        self.assertEqual(db.delete_prefix("old/", deadline=10), 2)
+        self.assertTrue(db.changes.empty(), "the puts are still being retried")
 
 
 class Sharing(Secure):

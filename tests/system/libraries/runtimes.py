@@ -14,19 +14,24 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 from etcd_compat.programs import install
 from support.lib.node import STABLE_LEADER, Node
 from support.lib.pki import Pki
+from support.lib.ports import free_ports
 from support.lib.relay import Relay
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S
+from system.libraries.tunnel import Tunnel
 
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENTS = HERE.parents[2] / "deploy/clients"
 BUILD = os.path.abspath(sys.argv[1])
 TOOLS = "jest@30.5.2", "undici@8.14.1", "typescript@5.9.3", "@types/node@20.19.0"
+UNDICIS = {"6.29.2": range(18, 26), "7.30.5": range(20, 99), "8.14.1": range(22, 99)}  # and the fitting Node.js
 OLDEST, NEWEST = "nodejs=20", "nodejs"
+DEBIAN = shutil.which("node")  # before the others get into the PATH
 STRICT = "--noEmit --strict --noUncheckedIndexedAccess --exactOptionalPropertyTypes --target es2022".split()
 IMPORT = "import * as conuredb from 'conuredb';\nimport program from './program.cjs';\nawait program(conuredb);\n"
 REQUIRE = "require('./program.cjs')(require('conuredb'))"
@@ -36,11 +41,23 @@ import {Agent, setGlobalDispatcher} from 'undici';
 const {ca, cert, key} = JSON.parse(readFileSync('settings.json'));
 setGlobalDispatcher(new Agent({connect: {ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key)}}));
 """
+PROXY = """
+import {createRequire} from 'node:module';
+const undici = createRequire(`${process.env.NODE_PATH}/`)('./undici');
+undici.setGlobalDispatcher(new undici.EnvHttpProxyAgent());
+const {Client} = await import('conuredb'), db = new Client({retryForMs: 5000}), value = 'x'.repeat(2 ** 20);
+const watch = db.watch('key');
+await watch.next();
+await db.lock('job', ({lease}) => db.put('key', value, {lease}));
+console.log((await watch.next()).value.get('key') === value, (await db.txn([], [{delete: {key: 'key'}}])).succeeded);
+await db.close();
+"""
 USE = """
 import {Client, type Entry} from 'conuredb';
 
 export async function use(token: string | undefined): Promise<Entry | undefined> {
   using db = new Client({token});
+  await using other = new Client({token: () => token ?? '', fetch});
   using cache = await db.cache('config/');
   await using lease = await db.lease({ttlMs: 10_000});
   await db.put('key', cache.get('config/key') ?? '', {lease: lease.id, ifUnchanged: await db.get('key')});
@@ -54,6 +71,7 @@ FILES = {
     "import.mjs": IMPORT,
     "undici.mjs": "import 'undici';\n" + IMPORT,
     "dispatcher.mjs": DISPATCHER + IMPORT,
+    "proxy.mjs": PROXY,
     "require.cjs": REQUIRE,
     "jest.test.js": f"test('the client', () => {REQUIRE}, {PATIENCE_S * 1000});",
     "use.ts": USE, "use.cts": USE, "use.mts": USE,
@@ -71,6 +89,10 @@ class Runtimes(unittest.TestCase):
         cls.folder = folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="conure-")))
         install.provide(BUILD, [install.conda(NEWEST, "node"), install.npm(*TOOLS)])
         cls.tools = pathlib.Path(os.environ.pop("NODE_PATH"))
+        cls.undicis = {}
+        for version in UNDICIS:
+            install.provide(BUILD, [install.npm(f"undici@{version}")])
+            cls.undicis[version] = os.environ.pop("NODE_PATH")
         for name, text in FILES.items():
             (folder / name).write_text(text)
         shutil.copy(HERE / "runtime_program.js", folder / "program.cjs")
@@ -121,6 +143,24 @@ class Runtimes(unittest.TestCase):
 
     def test_dispatcher_of_the_program_has_the_certificates(self):
         self.check(program(NEWEST, "node"), "dispatcher.mjs", client_has_tls=False)
+
+    def test_proxies_of_each_undici(self):
+        """The client's address for the node is wrong, so only requests through the proxy arrive."""
+        runtimes = DEBIAN, program(NEWEST, "node")
+        node = self.enterContext(Node(BUILD, has_etcd=False, tls_cert=self.pki.server_cert,
+                                      tls_key=self.pki.server_key))
+        proxy = self.enterContext(Tunnel(node.url))
+        self.enterContext(unittest.mock.patch.dict(
+            os.environ, CONURE_SERVERS=f"https://127.0.0.1:{free_ports(1)[0]}", NODE_EXTRA_CA_CERTS=self.pki.ca,
+            https_proxy=f"http://{proxy.address}", no_proxy="", NO_PROXY="", NODE_NO_WARNINGS="1"))
+        for runtime in runtimes:
+            major = int(self.output_of(runtime, "--print", "parseInt(process.versions.node)"))
+            for version in [version for version, majors in UNDICIS.items() if major in majors]:
+                os.environ["NODE_PATH"] = self.undicis[version]
+                with self.subTest(node=major, undici=version):
+                    print(f"Node.js {major} with undici {version}", flush=True)
+                    flags = ["--experimental-global-webcrypto"] * (major == 18)
+                    self.assertEqual(self.output_of(runtime, *flags, "proxy.mjs"), "true true\n")
 
     def test_bun(self):
         for has_tls in True, False:
