@@ -318,7 +318,7 @@ def _lane_of(method: str, path: str, params: Any, body: Any) -> str:
     if path.startswith("/locks/") and has("wait"):
         return "waits"
     if path.startswith("/leases/") or (method, path[:7]) == ("DELETE", "/locks/"):
-        return "leases"
+        return "releases" if method == "DELETE" else "leases"
     if method == "DELETE":
         return "prefixes" if has("prefix") else "deletes"
     if path != "/txn" or not body or "'put':" in (steps := str(body)):
@@ -330,8 +330,8 @@ class _Connections:
     """What a client has open in one process."""
 
     def __init__(self, servers: list[str], max_connections: int, max_waiting: int) -> None:
-        sizes = dict.fromkeys(["reads", "local", "writes", "deletes", "prefixes", "leases", "watches"], max_connections)
-        sizes["waits"] = _LOCK_WAITS_MAX
+        kinds = "reads", "local", "writes", "deletes", "prefixes", "leases", "releases", "watches"
+        sizes = dict.fromkeys(kinds, max_connections) | {"waits": _LOCK_WAITS_MAX}
         self.lanes = {name: _Lane(servers, size, max_waiting) for name, size in sizes.items()}
         self.leases: dict[int, _Renewed] = {}
         self._pool_size = 4 * max_connections
@@ -716,7 +716,6 @@ class _Call:
         servers = len(self._client._servers)
         may_repeat = self._method in ("GET", "HEAD") or _DEDUPLICATED.match(self._path)
         retry_until = min(time.monotonic() + retry_for, self._limit.last_start)
-        is_release = (self._kind, self._method) == ("leases", "DELETE")  # it still tries each node after `close`
         attempts = 0
         while True:
             with self._lane.turn(retry_until, self._limit.last_start):
@@ -726,7 +725,7 @@ class _Call:
             if len(self._misconfigured) > servers / 2:  # a single one is only a failed node
                 raise Error(f"cannot use the nodes: {outcome}")
             attempts += 1
-            may_go_on = not self._client._is_closed or is_release and attempts <= servers
+            may_go_on = not self._client._is_closed or self._kind == "releases" and attempts <= servers
             if self._is_unknown and not may_repeat or not may_go_on:
                 raise Unavailable(outcome)
             if attempts > servers:

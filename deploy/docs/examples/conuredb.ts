@@ -704,14 +704,15 @@ class Lane {
 }
 
 /** `local` needs no quorum. A full disk refuses `writes` first, then small `deletes`, but never `prefixes`. */
-type Kind = 'reads' | 'local' | 'writes' | 'deletes' | 'prefixes' | 'leases' | 'watches' | 'waits';
+type Kind = 'reads' | 'local' | 'writes' | 'deletes' | 'prefixes' | 'leases' | 'releases' | 'watches' | 'waits';
 
 /** One kind of request can hang while another works, and the renewal of a lease must not queue behind either. */
 function kindOf(method: string, target: string, body: Data | undefined): Kind {
   if (target.startsWith('/watch')) return 'watches';
   if (method === 'GET' || method === 'HEAD') return /^\/whoami$|[?&]stale=/.test(target) ? 'local' : 'reads';
   if (/^\/locks\/.*[?&]wait=/.test(target)) return 'waits';
-  if (/^\w+ \/leases\/|^DELETE \/locks\//.test(`${method} ${target}`)) return 'leases';
+  if (method === 'DELETE' && /^\/(leases|locks)\//.test(target)) return 'releases';
+  if (target.startsWith('/leases/')) return 'leases';
   if (method === 'DELETE') return /[?&]prefix=/.test(target) ? 'prefixes' : 'deletes';
   if (target !== '/txn' || typeof body !== 'string' || /"put"\s*:/.test(body)) return 'writes';
   return /"delete"\s*:/.test(body) ? 'deletes' : 'reads';
@@ -751,7 +752,7 @@ class Cluster {
     this.deadlineMs = options.deadlineMs ?? Infinity;
     this.transport = new Transport(options, servers, maxConnections);
     this.lanes = {reads: lane(), local: lane(), writes: lane(), deletes: lane(), prefixes: lane(), leases: lane(),
-                  watches: lane(), waits: lane(LOCK_WAITS_MAX)};
+                  releases: lane(), watches: lane(), waits: lane(LOCK_WAITS_MAX)};
     this.rotation = new Rotation(servers);
     this.localRotation = new Rotation(servers);
   }
@@ -865,8 +866,7 @@ class Call {
       const isHopeless = this.#misconfigured.size > servers / 2; // a single one is only a failed node
       if (isHopeless) throw new ConureError(`cannot use the nodes: ${outcome}`);
       if (attempts > servers && !this.#cluster.isClosed) await pause(100, 300);
-      const isRelease = this.#kind === 'leases' && method === 'DELETE'; // it still tries each node after `close`
-      if (this.#cluster.isClosed && (!isRelease || attempts > servers)) throw new Unavailable(CLOSED);
+      if (this.#cluster.isClosed && (this.#kind !== 'releases' || attempts > servers)) throw new Unavailable(CLOSED);
       if ((this.#isUnknown && !mayRepeat) || performance.now() > this.#retryUntil) throw new Unavailable(outcome);
     }
   }

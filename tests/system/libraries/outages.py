@@ -132,6 +132,9 @@ class Bounds(Case):
         db.many(2, "delete", "hangs")
         wait_for("a delete hangs", lambda: len(server.requests) == 7)
         self.assertEqual(db.request("DELETE", "/kv?prefix=key"), 200)
+        db.many(2, "request", "POST", "/leases/hangs")
+        wait_for("a renewal hangs", lambda: len(server.requests) == 9)
+        self.assertEqual(db.request("DELETE", "/leases/1"), 200)
 
     def test_only_probes_go_out_in_an_outage(self):
         servers = [self.server(lambda _: EMPTY if self.has_recovered.is_set() else (503, {})) for _ in range(3)]
