@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The shop under real web servers, on three nodes with TLS and a token. README.md lists the checks.
 
-usage: servers.py BUILD Gunicorn|GunicornPreload|Uwsgi|Node[.TEST]
+usage: servers.py BUILD Gunicorn|GunicornPreload|Uwsgi|Node|NodeFetch[.TEST]
 """
 import collections
 import json
@@ -158,7 +158,15 @@ class Node(Scenario, unittest.TestCase):
     open_max, connects_max, growth_mib_max = 400, 2000, 200  # 128 reads for each of three nodes, and a few writes
 
     def command(self, address):
-        return [*languages.typescript(self.folder)("shop"), address]
+        return ["env", "NODE_EXTRA_CA_CERTS=", *languages.typescript(self.folder)("shop"), address]
+
+
+class NodeFetch(Node):
+    """If Node.js itself trusts the CA, the client uses fetch instead of node:https."""
+
+    def command(self, address):
+        env, trust, *command = super().command(address)
+        return [env, trust + self.environment["CONURE_CACERT"], *command]
 
 
 class Uwsgi(Scenario, unittest.TestCase):

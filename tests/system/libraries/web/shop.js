@@ -1,6 +1,5 @@
 // The twin of shop.py for node:http. Any error other than Unavailable ends the process.
 import assert from 'node:assert';
-import {readFileSync} from 'node:fs';
 import {createServer} from 'node:http';
 import {Socket} from 'node:net';
 import {Client, Unavailable} from './conuredb.js';
@@ -18,7 +17,7 @@ function onChange(cache) {
   state.error = false;
 }
 
-const db = new Client({ca: readFileSync(process.env.CONURE_CACERT), deadlineMs: 5000});
+const db = new Client({deadlineMs: 5000});
 const settings = await db.cache('shop/settings/', onChange, {onError: () => state.error = true});
 const [host, port] = process.argv[2].split(':');
 
