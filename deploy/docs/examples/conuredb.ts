@@ -456,7 +456,7 @@ function messageOf({status, statusText, headers, body}: Json, aborted: AbortCont
     },
     destroy: (error: Error | null, done: (error: Error | null) => void) => {
       reader?.cancel().catch(() => {}); // this closes the connection in Deno, and the abort in Bun
-      aborted.abort();
+      if (!message['readableEnded']) aborted.abort(); // which is expensive
       done(error);
     },
   });
