@@ -236,10 +236,11 @@ class Python(Program):
         self.run_python("""
             import multiprocessing
             def work():
+                until(lambda: len(calls) == 1)
                 db.put(key, "1")
-                until(lambda: seen[-1:] == ["1"])
-            seen = []
-            db.cache(key, lambda cache: seen.append(cache.get(key)))
+                until(lambda: len(calls) == 2)
+            calls = []
+            db.cache(key, calls.append)  # nothing reads the cache
             if __name__ == "__main__":
                 worker = multiprocessing.get_context("spawn").Process(target=work)
                 worker.start()
