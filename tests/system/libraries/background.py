@@ -186,6 +186,17 @@ class Python(Secure):
         self.assertEqual(self.admin(f"/locks/{self.key}")["queue"], [])
         self.db.unlock()
 
+    def test_close_in_a_signal_handler_of_gevent(self):
+        self.run_python("""
+            import gevent, signal
+            lease, closed = db.lease(ttl=5000), []
+            db.put(key, "10.0.0.5", lease=lease.id)
+            gevent.signal_handler(signal.SIGTERM, lambda: closed.append(db.close()))
+            os.kill(os.getpid(), signal.SIGTERM)
+            lease.wait()
+            until(lambda: closed)""", first="from gevent import monkey; monkey.patch_all()")
+        self.assertIsNone(self.db.get(self.key))
+
     def test_close_at_each_line_of_a_call(self):
         """A signal handler runs between any two lines, also while urllib3 holds a lock."""
         self.run_python("""
