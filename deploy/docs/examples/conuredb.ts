@@ -488,7 +488,7 @@ class Transport {
   readonly #fetch: Fetch | undefined;
   readonly #agents: Json;
   readonly #hangUps = new Set<() => void>();
-  #fetchWithoutCa: Fetch | undefined; // it has failed to verify a node
+  #fetchWithoutCa: Fetch | undefined; // it has failed to verify a node that node:https has verified
 
   constructor(options: Settings, servers: string[], maxConnections: number) {
     if (options.fetch && typeof options.fetch !== 'function') throw new TypeError('fetch must be a function');
@@ -508,8 +508,8 @@ class Transport {
 
   /** `graceMs` after the request is abandoned, it hangs up. */
   async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, abandoned?: Cancellation,
-             graceMs = 0): Promise<Reply> {
-    const fetch = this.#fetchFor(server + target);
+             graceMs = 0, mayFetch = true): Promise<Reply> {
+    const fetch = mayFetch ? this.#fetchFor(server + target) : undefined;
     const exchange = fetch ? overFetch(fetch, server + target, outgoing) : this.#overHttp(server, target, outgoing);
     let message: Message | undefined, graceTimer: ReturnType<typeof setTimeout> | undefined;
     let fail: (error: Error) => void;
@@ -543,8 +543,9 @@ class Transport {
       end();
       const mayLackCa = !message && fetch && !this.#fetch && this.#agents['https:'].options.ca;
       if (!mayLackCa || !isBadTls(server, error as Json)) throw error;
+      const reply = await this.send(server, target, outgoing, timeoutMs, abandoned, graceMs, false);
       this.#fetchWithoutCa = fetch; // such as the wrapper of a tracing library, which knows nothing of CONURE_CACERT
-      return this.send(server, target, outgoing, timeoutMs, abandoned, graceMs);
+      return reply;
     }
   }
 
@@ -1304,8 +1305,8 @@ export class Client {
     const options = hasServers ? second : first;
     checkOptions(options, ...CLIENT);
     const settings = hasServers && first !== undefined ? {...options, servers: String(first)} : options;
-    this.#cluster = new Cluster(settings, (...request) => // without an override, no Response has to be built
-      this.request === plainRequest ? this.#cluster.run(...request) : this.request(...request).then(replyOf));
+    this.#cluster = new Cluster(settings, async (...request) => // without an override, no Response has to be built
+      this.request === plainRequest ? this.#cluster.run(...request) : replyOf(await this.request(...request)));
   }
 
   /** Ends the client's requests, caches, watches, leases and waits for locks, so that the program can exit. Returns a

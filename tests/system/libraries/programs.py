@@ -313,7 +313,7 @@ class TypeScript(Program):
     def test_mock_of_request(self):
         self.program("""
             const text = '{"key":"a","value":"1","revision":7}\\n{"count":1}';
-            conuredb.Client.prototype.request = async () =>
+            conuredb.Client.prototype.request = () =>
               ({response: new Response(null, {headers: {'X-Conure-Revision': '7'}}), text});
             assert.deepEqual([await db.put('a', '1'), await db.get('a')], [7, {key: 'a', value: '1', revision: 7}]);
             """, CONURE_SERVERS=self.nowhere)
@@ -427,6 +427,16 @@ class TypeScript(Program):
             globalThis.fetch = (url, init) => real(url, init);
             await Promise.all([db.put(key, '1'), db.put(key, '1')]);
             assert.equal((await db.get(key)).value, '1');""", NODE_EXTRA_CA_CERTS="")
+
+    @worked_in("0.8")
+    def test_one_bad_node_does_not_end_the_use_of_a_replaced_fetch(self):
+        """The first node has no TLS. Only the replacement knows the address of the second."""
+        self.program("""
+            const real = fetch, {NODE, NOWHERE} = process.env;
+            globalThis.fetch = (url, init) => real(url.replace(NOWHERE, NODE), init);
+            await new conuredb.Client({retryForMs: 10_000}).put(key, '1');""", NODE_EXTRA_CA_CERTS="",
+                     CONURE_SERVERS=f"{self.server(lambda _: None).url.replace('http', 'https')},{self.nowhere}",
+                     NOWHERE=self.nowhere, NODE=self.server(lambda _: (200, {"X-Conure-Revision": 7})).url)
 
     @worked_in("0.9")
     def test_ca_of_the_global_agent(self):
