@@ -70,14 +70,14 @@ static struct backup_part add_part(struct backups *backups, uint64_t link,
     if (!request->view && snapshots_open(backups->snapshots, SNAPSHOTS_MS_MAX, link, &opened))
         return (struct backup_part){.status = PROTO_STATUS_BUSY};
     struct backup_part part = {.status = PROTO_STATUS_NOT_FOUND, .view = opened.view};
-    const struct view_state *state = snapshots_state(backups->snapshots, part.view);
+    const struct view_state *state = snapshots_state(backups->snapshots, link, part.view);
     if (!request->view)
         add_begin(backups, state);
     struct snapshot_read read = {.view = part.view, .chunk = request->part};
     if (state)
         part.status = add_records(backups, state, &read, &part.is_last);
     if (part.is_last || part.status != PROTO_STATUS_OK)
-        snapshots_close(backups->snapshots, part.view);
+        snapshots_close(backups->snapshots, link, part.view);
     return part;
 }
 
@@ -117,7 +117,7 @@ int backups_on_close(struct backups *backups, struct bus_request *request)
     int code = backup_close_decode(&request->body, &view);
     if (code)
         return code;
-    snapshots_close(backups->snapshots, view);
+    snapshots_close(backups->snapshots, request->route.link, view);
     bus_reply(&request->route, PROTO_BACKUP_CLOSED, NULL);
     return 0;
 }

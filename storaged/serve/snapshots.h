@@ -38,9 +38,11 @@ void snapshots_read(struct snapshots *snapshots, const struct snapshot_read *rea
                     struct buffer *reply);
 /* The scout (tree/scout.h) of the next chunk. */
 void snapshots_scout(struct snapshots *snapshots, uint64_t number);
-/* The state that the view shows; NULL: there is no such view. */
-const struct view_state *snapshots_state(struct snapshots *snapshots, uint64_t number);
-void snapshots_close(struct snapshots *snapshots, uint64_t number);
+/* The state that the view shows; NULL: this client has no such view. */
+const struct view_state *snapshots_state(struct snapshots *snapshots, uint64_t link,
+                                         uint64_t number);
+/* Does nothing with the view of another client. */
+void snapshots_close(struct snapshots *snapshots, uint64_t link, uint64_t number);
 /* The client has disconnected, or raftd has connected again: it will not continue to read what it opened
  * before. */
 void snapshots_close_all(struct snapshots *snapshots, uint64_t link);

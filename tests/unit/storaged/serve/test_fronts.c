@@ -189,27 +189,116 @@ static uint64_t begin_scan(unsigned front)
     return scan(front, PROTO_SCAN_OPEN, &body).scan;
 }
 
-static uint64_t begin_backup(unsigned front)
+static uint16_t continue_scan(unsigned front, uint64_t view)
+{
+    struct buffer body = {0};
+    scan_next_encode(&body, &(struct scan_next){.scan = view, .chunk = 1});
+    return scan(front, PROTO_SCAN_NEXT, &body).status;
+}
+
+static struct backup_part read_backup(unsigned front, struct backup_request wanted)
 {
     struct backup_part part;
     struct buffer body = {0};
-    backup_encode(&body, &(struct backup_request){0});
+    backup_encode(&body, &wanted);
     send_from(front, PROTO_BACKUP, &body);
     struct wire_reader reply = reply_to(front, PROTO_BACKUP_PART);
     ck_assert_int_eq(backup_part_decode(&reply, &part), 0);
-    return part.view;
+    return part;
 }
+
+static uint64_t begin_backup(unsigned front)
+{
+    return read_backup(front, (struct backup_request){0}).view;
+}
+
+static uint16_t continue_backup(unsigned front, uint64_t view)
+{
+    return read_backup(front, (struct backup_request){view, 1}).status;
+}
+
+static struct export_part read_export(unsigned front, struct backup_request wanted)
+{
+    struct export_part part;
+    struct buffer body = {0};
+    backup_encode(&body, &wanted);
+    send_from(front, PROTO_EXPORT, &body);
+    struct wire_reader reply = reply_to(front, PROTO_EXPORT_PART);
+    ck_assert_int_eq(export_part_decode(&reply, &part), 0);
+    return part;
+}
+
+static uint64_t begin_export(unsigned front)
+{
+    return read_export(front, (struct backup_request){0}).view;
+}
+
+static uint16_t continue_export(unsigned front, uint64_t view)
+{
+    return read_export(front, (struct backup_request){view, 1}).status;
+}
+
+static void put_several_parts(void)
+{
+    static uint8_t large[64 << 10];
+    for (unsigned i = 0; i < 40; i++)
+        (void)harness_put(&harness, &i, sizeof(i), large, sizeof(large));
+}
+
+static const struct view_kind {
+    uint64_t (*begin)(unsigned front);
+    uint16_t (*read_second_part)(unsigned front, uint64_t view);
+    uint16_t close, closed;
+} view_kinds[] = {
+    {begin_scan, continue_scan, PROTO_SCAN_CLOSE, PROTO_SCAN_CLOSED},
+    {begin_backup, continue_backup, PROTO_BACKUP_CLOSE, PROTO_BACKUP_CLOSED},
+    {begin_export, continue_export, PROTO_EXPORT_CLOSE, PROTO_EXPORT_CLOSED},
+};
+#define VIEW_KINDS_END (view_kinds + sizeof(view_kinds) / sizeof(*view_kinds))
+
+START_TEST(test_fronts_cannot_read_or_close_the_views_of_others)
+{
+    open_fronts();
+    put_several_parts();
+    for (const struct view_kind *kind = view_kinds; kind < VIEW_KINDS_END; kind++) {
+        struct buffer body = {0};
+        uint64_t view = kind->begin(0);
+        ck_assert_uint_ne(view, 0);
+        ck_assert_uint_ne(kind->read_second_part(1, view), PROTO_STATUS_OK);
+        wire_put_u64(&body, view);
+        send_from(1, kind->close, &body);
+        (void)reply_to(1, kind->closed);
+        ck_assert_uint_eq(kind->read_second_part(0, view), PROTO_STATUS_OK);
+    }
+    close_fronts();
+}
+END_TEST
+
+/* A call for the next part may wait in the front end while storaged restarts. */
+START_TEST(test_fronts_get_no_part_for_a_view_of_an_earlier_process)
+{
+    for (const struct view_kind *kind = view_kinds; kind < VIEW_KINDS_END; kind++) {
+        open_fronts();
+        put_several_parts();
+        uint64_t earlier = kind->begin(0);
+        close_fronts();
+        open_fronts();
+        put_several_parts();
+        uint64_t view = kind->begin(0);
+        ck_assert_uint_ne(kind->read_second_part(0, earlier), PROTO_STATUS_OK);
+        ck_assert_uint_eq(kind->read_second_part(0, view), PROTO_STATUS_OK);
+        close_fronts();
+    }
+}
+END_TEST
 
 /* Each front end may have as many scans as if it were the only one. What it has opened ends with its
  * connection, and not with that of another one. */
 START_TEST(test_fronts_keep_what_they_have_opened)
 {
-    static uint8_t large[64 << 10];
-    struct buffer body = {0};
     open_fronts();
     struct pager *pager = store_pager(harness.storaged.store);
-    for (unsigned i = 0; i < 40; i++) /* more than one part */
-        (void)harness_put(&harness, &i, sizeof(i), large, sizeof(large));
+    put_several_parts();
     uint64_t first = begin_scan(0);
     ck_assert_uint_ne(begin_backup(0), 0);
     for (unsigned i = 0; i <= LIMIT_SCANS_MAX; i++)
@@ -219,8 +308,7 @@ START_TEST(test_fronts_keep_what_they_have_opened)
     bus_client_free(fronts[1]);
     fronts[1] = NULL;
     HARNESS_UNTIL(&harness, views_open(pager) == 2);
-    scan_next_encode(&body, &(struct scan_next){.scan = first, .chunk = 1});
-    ck_assert_uint_eq(scan(0, PROTO_SCAN_NEXT, &body).status, PROTO_STATUS_OK);
+    ck_assert_uint_eq(continue_scan(0, first), PROTO_STATUS_OK);
     close_fronts();
 }
 END_TEST
@@ -228,4 +316,6 @@ END_TEST
 UNIT_MAIN("fronts", test_fronts_all_learn_that_a_token_exists,
           test_fronts_get_a_second_change_before_newer_data,
           test_fronts_learn_which_of_their_clients_owns_a_lock,
+          test_fronts_cannot_read_or_close_the_views_of_others,
+          test_fronts_get_no_part_for_a_view_of_an_earlier_process,
           test_fronts_keep_what_they_have_opened)
