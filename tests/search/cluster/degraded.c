@@ -12,12 +12,12 @@
 #define BURST_WRITES 8u
 #define BURST_VALUE_BYTES 100000u
 
-static const char *modes[NODES_MAX][DAEMONS];
+static const char *modes[NODES_MAX][PROCESSES_MAX];
 
 void degraded_note(const char *mode)
 {
     const struct process *process = running_process();
-    modes[process->machine->number][process->daemon] = mode;
+    modes[process->machine->number][process - process->machine->processes] = mode;
 }
 
 static void set_links(unsigned node, struct link link)
@@ -44,11 +44,11 @@ static void await_end(void)
 {
     uint64_t until_us = now_us + RECOVERY_US;
     for (uint64_t seen_us = now_us; now_us < seen_us + CLEAN_US; pause_us(100 * MS))
-        for (unsigned i = 0; i < plan.nodes * DAEMONS; i++) {
-            const char *mode = modes[i / DAEMONS][i % DAEMONS];
+        for (unsigned i = 0; i < plan.nodes * PROCESSES_MAX; i++) {
+            const char *mode = modes[i / PROCESSES_MAX][i % PROCESSES_MAX];
             seen_us = mode ? now_us : seen_us;
             REQUIRE(seen_us < until_us, "a degraded mode of %s does not end: %s",
-                    machines[i / DAEMONS].processes[i % DAEMONS].name, mode);
+                    machines[i / PROCESSES_MAX].processes[i % PROCESSES_MAX].name, mode);
         }
 }
 

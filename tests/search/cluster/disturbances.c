@@ -60,8 +60,8 @@ static void short_outages(void)
 
 static void freeze(unsigned node, bool is_frozen)
 {
-    for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
-        process_freeze(&machines[node].processes[daemon], is_frozen);
+    FOR_EACH_PROCESS (process, &machines[node])
+        process_freeze(process, is_frozen);
 }
 
 /* The nodes take turns, so no message is answered at once. */

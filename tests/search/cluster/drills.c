@@ -194,8 +194,8 @@ static void lose_quorum(struct node *node)
     }
     pause_us(WATCH_ENDS_US); /* earlier, requests may wait for a leader, and new watches begin */
     expect_outage(watch, now_us - WATCH_ENDS_US, " no leader", without_quorum);
-    for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
-        process_kill(&node->machine->processes[daemon]);
+    FOR_EACH_PROCESS (process, node->machine)
+        process_kill(process);
     pause_us(8 * SECOND);
     REQUIRE(keys_list(client_at(node), true, 0), "a restart without a quorum ends stale reads");
     recover();

@@ -14,6 +14,7 @@ struct injection {
     const struct fault *fault;
     struct node *node, *other;
     struct process *process;
+    bool hits_all; /* processes of that daemon */
     uint64_t until_us;
     bool is_skipped;
 };
@@ -44,41 +45,58 @@ static void await_end(const struct injection *injection)
 
 /* ---- daemons and machines ---- */
 
+static void hit(const struct injection *injection, void (*action)(struct process *))
+{
+    FOR_EACH_PROCESS (process, injection->node->machine)
+        if (process == injection->process ||
+            (injection->hits_all && process->daemon == injection->process->daemon))
+            action(process);
+}
+
 static void kill_daemon(struct injection *injection)
 {
-    process_kill(injection->process);
+    hit(injection, process_kill);
 }
 
 static void terminate_daemon(struct injection *injection)
 {
-    process_terminate(injection->process);
+    hit(injection, process_terminate);
 }
 
 static void crash_in_loop(struct injection *injection)
 {
     do
-        process_kill(injection->process);
+        hit(injection, process_kill);
     while (lasts(injection, random_scale(300 * MS, 2 * SECOND)));
+}
+
+static void freeze(struct process *process)
+{
+    process_freeze(process, true);
+}
+
+static void thaw(struct process *process)
+{
+    process_freeze(process, false);
 }
 
 /* It also catches the process with which the watchdog replaces the first. */
 static void freeze_daemon(struct injection *injection)
 {
     do
-        process_freeze(injection->process, true);
+        hit(injection, freeze);
     while (lasts(injection, 500 * MS));
-    process_freeze(injection->process, false);
+    hit(injection, thaw);
 }
 
 static void freeze_machine(struct injection *injection)
 {
-    struct process *processes = injection->node->machine->processes;
     do
-        for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
-            process_freeze(&processes[daemon], true);
+        FOR_EACH_PROCESS (process, injection->node->machine)
+            freeze(process);
     while (lasts(injection, 500 * MS));
-    for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
-        process_freeze(&processes[daemon], false);
+    FOR_EACH_PROCESS (process, injection->node->machine)
+        thaw(process);
 }
 
 static void stop_node(struct injection *injection)
@@ -366,8 +384,9 @@ static bool is_active[NODES_MAX][COUNT(faults)];
 static void *run_injection(void *context)
 {
     struct injection *injection = context;
-    trace("fault", "begins: %s at n%u (%s; n%u)", injection->fault->name, injection->node->number,
-          injection->process->name, injection->other->number);
+    trace("fault", "begins: %s at n%u (%s%s; n%u)", injection->fault->name, injection->node->number,
+          injection->hits_all ? "all like " : "", injection->process->name,
+          injection->other->number);
     injection->fault->run(injection);
     trace("fault", "%s: %s at n%u", injection->is_skipped ? "skipped" : "ends",
           injection->fault->name, injection->node->number);
@@ -386,7 +405,9 @@ static struct injection *inject(const struct fault *fault, struct node *node, ui
     struct injection *injection = memory_new(sizeof(*injection));
     *injection = (struct injection){.fault = fault, .node = node, .until_us = until_us};
     injection->other = &nodes[(node->number + 1 + random_below(plan.nodes - 1)) % plan.nodes];
-    injection->process = &node->machine->processes[random_below(one_in(2) ? DAEMONS : HTTPD)];
+    injection->process = machine_choose_process(
+        node->machine, (enum daemon)random_below(one_in(2) ? DAEMONS : HTTPD));
+    injection->hits_all = one_in(2);
     is_active[node->number][fault - faults] = true;
     running_count++;
     task_start(NULL, run_injection, injection);

@@ -5,7 +5,7 @@ replaced = [
   # system.c
   'clock_gettime', 'time', 'nanosleep', 'getrandom', 'pthread_create', 'pthread_join', 'pthread_mutex_lock',
   'pthread_mutex_unlock', 'pthread_cond_wait', 'pthread_cond_broadcast', 'sem_wait', 'sem_post', 'atexit',
-  'bus_descriptor_dup', 'datadir_lock_time_ms', 'fault_check', 'flock',
+  'bus_descriptor_dup', 'daemon_number', 'datadir_lock_time_ms', 'fault_check', 'flock',
   'getpid', 'memory_limit_bytes', 'sandbox_enter', 'setrlimit64',
   'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify',
   # descriptors.c

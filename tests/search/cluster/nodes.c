@@ -115,9 +115,11 @@ bool node_stop(struct node *node, uint64_t until_us)
 {
     bool has_stopped = true;
     node->stops++;
-    for (enum daemon daemon = DAEMONS; daemon--;) {
-        struct process *process = &node->machine->processes[daemon];
-        process_terminate(process);
+    for (unsigned i = node->machine->processes_count; i--;) {
+        struct process *process = &node->machine->processes[i];
+        FOR_EACH_PROCESS (each, node->machine) /* the front ends stop together */
+            if (!each->is_terminated && (each == process || each->daemon >= HTTPD))
+                process_terminate(each);
         while (process->is_running && now_us < until_us)
             wait_on(node->machine, until_us);
         has_stopped = has_stopped && !process->is_running;
@@ -156,8 +158,10 @@ void node_restore_power(struct node *node)
     if (--node->power_cuts)
         return;
     machine_boot(machine);
-    machine->processes[HTTPD].listener = listener_open(machine, NULL, "http");
-    machine->processes[ETCDD].listener = listener_open(machine, NULL, "etcd");
+    struct listener *listeners[DAEMONS] = {[HTTPD] = listener_open(machine, NULL, "http"),
+                                           [ETCDD] = listener_open(machine, NULL, "etcd")};
+    FOR_EACH_PROCESS (process, machine)
+        process->listener = listeners[process->daemon];
 }
 
 static void start_with_new_disk(struct node *node)
@@ -189,7 +193,7 @@ void nodes_start(const char *folder)
     for (unsigned i = 0; i < plan.nodes; i++) {
         nodes[i] = (struct node){.number = i, .machine = &machines[i], .power_cuts = 1};
         start_with_new_disk(&nodes[i]);
-        for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
-            task_start(NULL, supervise, &machines[i].processes[daemon]);
+        FOR_EACH_PROCESS (process, &machines[i])
+            task_start(NULL, supervise, process);
     }
 }

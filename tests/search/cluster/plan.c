@@ -21,6 +21,7 @@ void plan_choose(uint64_t seed)
     plan.quota_bytes =
         plan.kind == RANDOM_FAULTS && seed % 3 == 0 ? random_scale(64, 128) << 10 : 0;
     plan.nodes = one_in(3) ? 4 + (unsigned)random_below(2) : 3;
+    plan.further_fronts = one_in(2) ? 0 : PROCESSES_MAX - DAEMONS;
     plan.has_key = !one_in(3);
     plan.has_tokens = plan.has_key && !one_in(4); /* without the key, no node could join */
     plan.has_members_file = plan.nodes > SEEDS_COUNT && one_in(2);
@@ -89,8 +90,8 @@ void plan_write_config(unsigned node)
         set(file, "bootstrap_quorum: all");
     if (plan.quota_bytes)
         set(file, "quota: %lu", plan.quota_bytes);
-    set(file, "http_processes: 1");
-    set(file, "etcd_processes: 1");
+    set(file, "http_processes: %u", machine_count_processes(&machines[node], HTTPD));
+    set(file, "etcd_processes: %u", machine_count_processes(&machines[node], ETCDD));
     set(file, "etcd_progress_interval: 2s");
     set(file, "scrub_interval: 20s");
     set(file, "follower_mode: %s", plan.redirects ? "redirect" : "forward");
@@ -118,6 +119,7 @@ void plan_configure(const char *folder)
         snprintf(machines[i].config_path, sizeof(machines[i].config_path), "%s/n%u.yaml", folder,
                  i);
         machines[i].disk = (struct disk){.free_bytes = DISK_BYTES, .sync_us = plan.sync_us};
+        machines[i].processes_count = DAEMONS + (unsigned)random_below(plan.further_fronts + 1);
     }
     fclose(key);
     fclose(members);

@@ -9,6 +9,7 @@
 extern struct plan {
     enum { RANDOM_FAULTS, DRILLS, DISK_DRILLS } kind;
     unsigned nodes;
+    unsigned further_fronts; /* at most on each node, besides one httpd and one etcdd */
     bool has_key, has_tokens, has_members_file, redirects, needs_all_seeds;
     uint64_t quota_bytes; /* 0: none */
     uint64_t election_us;

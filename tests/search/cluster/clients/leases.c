@@ -139,7 +139,7 @@ static int renew_at_last_moment(struct client *client, struct lease *lease)
     client->pinned = random_node();
     enum daemon daemon = one_in(2) ? RAFTD : lease->is_etcd ? ETCDD : HTTPD;
     if (must_serve(client->pinned, now_us))
-        task_start(NULL, hiccup, &client->pinned->machine->processes[daemon]);
+        task_start(NULL, hiccup, machine_choose_process(client->pinned->machine, daemon));
     int result = lease_renew(client, lease);
     client->pinned = NULL;
     return result;

@@ -29,8 +29,9 @@ static struct descriptor {
     struct epoll_event interest;
     bool has_changed; /* since epoll has reported it */
     LIST_HEAD(, descriptor) watched;
-    LIST_ENTRY(descriptor) link;
+    LIST_ENTRY(descriptor) link, in_listening;
 } descriptors[DESCRIPTORS_MAX];
+static LIST_HEAD(, descriptor) listening;
 
 void (*on_log_line)(const struct process *process, const char *line);
 
@@ -67,7 +68,7 @@ static void descriptor_close(struct descriptor *descriptor)
     if (descriptor->stream)
         stream_close(descriptor->stream);
     if (descriptor->listener)
-        descriptor->listener->observer.fn = NULL;
+        LIST_REMOVE(descriptor, in_listening);
     if (descriptor->listener && descriptor->listener->owner)
         listener_close(descriptor->listener);
     descriptor->owner = NULL;
@@ -94,12 +95,14 @@ static int fail_with(int code)
     return -1;
 }
 
-/* A front end tries the lock of the other one to learn whether that has ended (httpd/http/share.c). */
+/* A front end tries the lock of another one to learn whether that has ended (httpd/http/share.c). */
 REPLACE(int, fcntl64, int fd, int command, struct flock *argument)
 {
-    const struct machine *machine = running_process()->machine;
+    struct machine *machine = running_process()->machine;
     if (fd == machine->shared_fd && command == F_SETLK && argument->l_type == F_WRLCK &&
-        machine->processes[HTTPD + argument->l_start / LIMIT_FRONTS_MAX].is_running)
+        machine_process(machine, HTTPD + (unsigned)argument->l_start / LIMIT_FRONTS_MAX,
+                        1 + (unsigned)argument->l_start % LIMIT_FRONTS_MAX)
+            ->is_running)
         return fail_with(EAGAIN);
     return command == F_DUPFD_CLOEXEC ? dup(fd) : 0;
 }
@@ -250,10 +253,21 @@ REPLACE(ssize_t, write, int fd, const char *bytes, size_t length)
 
 /* ---- sockets ---- */
 
+/* The front ends of a kind share one socket, and each of them is told of a connection. */
+static void on_connection(void *listener)
+{
+    for (struct descriptor *each = LIST_FIRST(&listening); each;
+         each = LIST_NEXT(each, in_listening))
+        if (each->listener == listener)
+            on_change(each);
+}
+
 static int listen_with(struct listener *listener)
 {
     int fd = descriptor_open((struct descriptor){.kind = LISTENER, .listener = listener});
-    listener->observer = (struct observer){on_change, descriptor_of(fd)};
+    struct descriptor *descriptor = descriptor_of(fd);
+    LIST_INSERT_HEAD(&listening, descriptor, in_listening);
+    listener->observer = (struct observer){on_connection, listener};
     return fd;
 }
 
@@ -262,9 +276,12 @@ REPLACE(int, inherit_listen_fd, void)
     return listen_with(running_process()->listener);
 }
 
+/* The operator uses the socket of the first httpd. */
 REPLACE(int, listener_open_local, const char *path, int *ret_fd)
 {
-    *ret_fd = listen_with(listener_open(running_process()->machine, running_process(), "admin"));
+    struct process *process = running_process();
+    *ret_fd =
+        listen_with(listener_open(process->machine, process, process->number > 1 ? path : "admin"));
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
@@ -47,10 +48,11 @@ void machines_prepare(const char *folder)
     *CLIENT_MACHINE = (struct machine){.number = NODES_MAX, .has_power = true};
     for (unsigned i = 0; i < NODES_MAX; i++) {
         machines[i].number = i;
-        for (enum daemon daemon = 0; daemon < DAEMONS; daemon++) {
-            struct process *process = &machines[i].processes[daemon];
-            *process = (struct process){.machine = &machines[i], .daemon = daemon};
-            snprintf(process->name, sizeof(process->name), "n%u %s", i, daemon_names[daemon]);
+        for (unsigned k = 0; k < PROCESSES_MAX; k++) {
+            struct process *process = &machines[i].processes[k];
+            *process = (struct process){&machines[i], k < HTTPD ? k : HTTPD + k % 2, MAX(k / 2, 1)};
+            snprintf(process->name, sizeof(process->name), k < DAEMONS ? "n%u %s" : "n%u %s%u", i,
+                     daemon_names[process->daemon], process->number);
             copy_library(process, folder);
         }
     }
@@ -84,13 +86,29 @@ void machine_boot(struct machine *machine)
 void machine_lose_power(struct machine *machine)
 {
     machine->has_power = false;
-    for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
-        process_kill(&machine->processes[daemon]);
+    FOR_EACH_PROCESS (process, machine)
+        process_kill(process);
     network_forget(machine, NULL);
     machine_enter(machine);
     disk_lose_power(&machine->disk);
     if (one_in(2) && !machine->keeps_applied)
         (void)unlink(DATADIR_RUN_PATH "/applied"); /* it is mapped, and never synced */
+}
+
+unsigned machine_count_processes(const struct machine *machine, enum daemon daemon)
+{
+    return daemon < HTTPD ? 1 : (machine->processes_count - daemon + 1) / 2;
+}
+
+struct process *machine_process(struct machine *machine, enum daemon daemon, unsigned number)
+{
+    return &machine->processes[daemon + 2 * (number - 1)];
+}
+
+struct process *machine_choose_process(struct machine *machine, enum daemon daemon)
+{
+    return machine_process(machine, daemon,
+                           1 + (unsigned)random_below(machine_count_processes(machine, daemon)));
 }
 
 void machine_enter(const struct machine *machine)

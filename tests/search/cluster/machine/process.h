@@ -17,10 +17,13 @@
 #define EXIT_KILLED (-1)
 
 enum daemon { STORAGED, RAFTD, HTTPD, ETCDD, DAEMONS };
+/* The first process of a daemon has the daemon's index. Further processes of httpd and etcdd alternate behind them. */
+#define PROCESSES_MAX (DAEMONS + 4u)
 
 struct process {
     struct machine *machine;
     enum daemon daemon;
+    unsigned number; /* among the processes of this daemon, from 1 */
     char name[16], path[48];
     void *library;
     bool is_running, is_ready, is_frozen, is_terminated;
@@ -43,8 +46,13 @@ struct machine {
     int shared_fd;          /* the memory that the front ends share */
     char config_path[64];
     struct disk disk;
-    struct process processes[DAEMONS];
+    struct process processes[PROCESSES_MAX];
+    unsigned processes_count; /* that the launcher starts */
 };
+
+#define FOR_EACH_PROCESS(each, machine)                                                            \
+    for (struct process *each = (machine)->processes;                                              \
+         each < (machine)->processes + (machine)->processes_count; each++)
 
 extern struct machine machines[NODES_MAX + 1];
 #define CLIENT_MACHINE (&machines[NODES_MAX])
@@ -61,6 +69,10 @@ void machine_boot(struct machine *machine);
 void machine_lose_power(struct machine *machine);
 /* While they are lost, reading a mapped file raises SIGBUS, as after a read error. */
 void machine_lose_maps(struct machine *machine, bool are_lost);
+unsigned machine_count_processes(const struct machine *machine, enum daemon daemon);
+struct process *machine_process(struct machine *machine, enum daemon daemon, unsigned number);
+/* Any one of the processes of this daemon. */
+struct process *machine_choose_process(struct machine *machine, enum daemon daemon);
 /* Makes its data directory the working directory. */
 void machine_enter(const struct machine *machine);
 

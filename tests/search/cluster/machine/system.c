@@ -117,6 +117,7 @@ REPLACE(int, sem_post, int *count)
 
 CONSTANT(int, atexit, 0)
 CONSTANT(int, bus_descriptor_dup, -1) /* the bus then receives through nng */
+CONSTANT(unsigned, daemon_number, running_process()->number)
 CONSTANT(int, fault_check, 0) /* its mutex would change the run in a build with fault points */
 CONSTANT(int, flock, 0)
 CONSTANT(int, getpid, PROCESS_ID)
