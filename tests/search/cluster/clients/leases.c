@@ -203,7 +203,7 @@ static bool replace_lease(struct client *client, struct lease *lease, const char
     struct successor next = {client_new("successor"), {.id = lease->id, .is_etcd = true}};
     struct task *task = lease->is_etcd && one_in(2) ? task_start(NULL, succeed, &next) : NULL;
     int result = lease_revoke(client, lease);
-    if (result > 0)
+    if (result > 0 && !(task && lease->is_in_doubt)) /* a late put may find the successor */
         ledger_check_read(key, NULL, 0, ledger_revision(), ANY_REVISION);
     if (task)
         task_join(task);
