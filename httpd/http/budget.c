@@ -53,6 +53,7 @@ void budget_hold(struct budget_claim *claim, size_t *held, size_t bytes)
     uint64_t *process_bytes = &share_own()->figures.now.response_bytes;
     if (bytes == *held)
         return;
+    assert(*held <= claim->bytes && claim->bytes <= claim->share->bytes);
     if (!claim->bytes)
         TAILQ_INSERT_TAIL(&budget->holders, claim, holder_link);
     claim->bytes += bytes - *held;

@@ -4,6 +4,7 @@
 #include "httpd/http/certificate.h"
 #include "proto/contracts/limited_purpose.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <gnutls/x509.h>
@@ -157,6 +158,7 @@ static void drop_tls(struct channel *channel)
 
 void channel_close(struct channel *channel)
 {
+    assert(!channel->is_lent);
     drop_tls(channel);
     (void)close(channel->fd);
     *channel = (struct channel){.fd = -1};
@@ -216,6 +218,7 @@ static enum distrust verify_for(const struct channel *channel, const char *oid)
 /* A certificate that names its purposes must name that of a client (RFC 5280, 4.2.1.12). */
 enum distrust channel_check_client(const struct channel *channel, bool *ret_is_limited)
 {
+    assert(!channel->is_lent);
     enum distrust cause = channel->tls && certificate_clients_need_one()
                               ? verify_for(channel, GNUTLS_KP_TLS_WWW_CLIENT)
                               : DISTRUST_NONE;
@@ -280,6 +283,7 @@ struct channel_client channel_read_client(const struct channel *channel, char *r
 
 void channel_end(struct channel *channel)
 {
+    assert(!channel->is_lent);
     if (channel->tls)
         (void)gnutls_bye(channel->tls->session, GNUTLS_SHUT_WR);
     (void)shutdown(channel->fd, SHUT_WR);
@@ -318,6 +322,7 @@ ssize_t channel_receive(struct channel *channel, void *into, size_t bytes_max)
 bool channel_has_received(const struct channel *channel)
 {
     const struct channel_tls *tls = channel->tls;
+    assert(!channel->is_lent);
     return tls && (tls->received_begin < tls->received_end ||
                    gnutls_record_check_pending(tls->session) > 0);
 }

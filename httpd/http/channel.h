@@ -15,6 +15,7 @@
 struct channel {
     int fd;
     bool has_begun;          /* the client has sent its first byte */
+    bool is_lent;            /* to the sender's thread, which only sends and receives (outbox.h) */
     struct channel_tls *tls; /* NULL: the connection is not encrypted */
 };
 

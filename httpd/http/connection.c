@@ -3,6 +3,7 @@
 #include "httpd/http/tcp.h"
 #include "proto/contracts/reasons.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -365,6 +366,7 @@ static void begin_answer(struct connection *connection)
                                     .keeps_open = request->head.is_1_0,
                                     .is_head = is_head,
                                     .has_chunks = connection->has_chunks};
+    assert(!has_parts(connection)); /* of the response before */
     reply_begin(&request->answer, &options, connection->parts);
     connection->outcome = STREAM_END;
     connection->taken_ms = loop_now_ms(connection->server->loop);
@@ -532,6 +534,8 @@ void connection_run(struct connection *connection)
     do
         step = steps[connection->state](connection);
     while (step == STEP_ON);
+    assert((connection->request.state != REQUEST_IDLE) ==
+           (is_busy(connection) || connection->state == CONNECTION_BODY));
     if (step == STEP_END)
         connection_free(connection);
     else
@@ -541,12 +545,14 @@ void connection_run(struct connection *connection)
 void connection_run_stream(struct stream *stream)
 {
     struct connection *connection = stream->request->connection;
+    assert(stream == stream->request->answer.stream);
     stream_stop(stream);
     if (connection->http2) {
         connection->server->http2->render(stream->request);
         connection_wake(connection); /* other streams of the connection may follow */
         return;
     }
+    assert(connection->state == CONNECTION_ANSWERING);
     if (!has_parts(connection)) {
         stream->text.length = 0;
         add_chunk(connection, stream);
@@ -647,6 +653,8 @@ void connection_free(struct connection *connection)
     if (connection->http2)
         server->http2->end(connection);
     request_free(&connection->request);
+    assert(!connection->share.bytes && !connection->share.waiting_count);
+    assert(!connection->streams_count && !connection->views_count && !connection->rpcs_count);
     if (connection->is_ready) {
         TAILQ_REMOVE(&server->ready, connection, ready_link);
         server->ready_count--;

@@ -3,6 +3,7 @@
 #include "httpd/http/http2_additions.h"
 #include "httpd/http/http2_fields.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -78,6 +79,7 @@ void exchange_end(struct exchange *exchange)
     struct http2 *http2 = http2_of(exchange);
     struct connection *connection = http2->connection;
     struct request *request = &exchange->request;
+    assert(!exchange->is_lending && connection->streams_count);
     if (request->grpc_code && !request->is_sent_away)
         http2->last_failed_id = MAX(http2->last_failed_id, exchange->id);
     if (request->state != REQUEST_IDLE)
@@ -263,7 +265,8 @@ void exchange_render(struct request *request)
     struct stream *stream = request->answer.stream;
     struct http2 *http2 = http2_of(exchange);
     if (!exchange->is_waiting)
-        return; /* the last text was not sent completely */
+        return;                    /* the last text was not sent completely */
+    assert(!exchange->is_lending); /* the output would refer to the old text */
     exchange->outcome = stream_render(stream);
     exchange->left = (struct bytes){stream->text.bytes, stream->text.length};
     exchange->is_waiting = false;
@@ -414,6 +417,7 @@ struct bytes exchange_take(struct exchange *exchange, size_t length)
 {
     struct http2 *http2 = http2_of(exchange);
     struct bytes taken = {exchange->left.bytes, length};
+    assert(length <= exchange->left.length);
     exchange->left.bytes += length;
     exchange->left.length -= length;
     http2->connection->taken_ms = exchange->sent_ms = http2_now_ms(http2);
@@ -495,6 +499,7 @@ void exchange_abort(struct request *request, bool is_canceled)
     bool has_status = !is_canceled && head_is_grpc(&request->head) && exchange->is_answering &&
                       !exchange->is_answered && (request->has_whole_body || exchange->is_served);
     bool is_go_call = head_is_grpc_go(&request->head) && !exchange->is_served;
+    assert(!exchange->is_lending);
     exchange->left = (struct bytes){0};
     exchange->outcome = STREAM_BROKEN;
     request_end(request);

@@ -2,6 +2,7 @@
 
 #include "common/worker.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,11 +92,13 @@ static void end_job(void *context, int code)
     struct job *job = context;
     struct outbox *outbox = job->outbox;
     struct connection *connection = outbox->connection;
+    assert(outbox->lent_bytes >= weight_of(job) && outbox->large_jobs >= is_large(job));
     note_write(outbox, code, job->sent);
     buffer_append(&outbox->unsent, job->frames.bytes + job->sent, job->frames.length - job->sent);
     buffer_append(&connection->input, job->received.bytes, job->received.length);
     outbox->lent_bytes -= weight_of(job);
     outbox->large_jobs -= is_large(job);
+    connection->channel.is_lent = outbox->lent_bytes > 0;
     count_memory(outbox);
     if (!outbox->lent_bytes && channel_has_received(&connection->channel))
         connection->is_readable = true;
@@ -118,6 +121,7 @@ static void lend(struct outbox *outbox, bool may_receive)
     outbox->unsent = (struct buffer){0};
     outbox->lent_bytes += weight_of(job);
     outbox->large_jobs += is_large(job);
+    outbox->connection->channel.is_lent = true;
     worker_submit(outbox->connection->server->sender, &job->work);
 }
 
@@ -173,6 +177,7 @@ bool outbox_flush(struct outbox *outbox, struct outbox_options options)
 /* While the channel is lent, small outputs must take the same way. */
 void outbox_send(struct outbox *outbox, struct output *output, struct outbox_options options)
 {
+    assert(!outbox->unsent.length); /* the output would overtake these frames */
     if (!output->bytes)
         return;
     if (outbox->lent_bytes || is_worth_lending(outbox, output->bytes, options)) {

@@ -1,5 +1,7 @@
 #include "httpd/http/output.h"
 
+#include <assert.h>
+
 void output_begin(struct output *output)
 {
     output->bytes = output->copies.length = output->count = 0;
@@ -7,6 +9,7 @@ void output_begin(struct output *output)
 
 void output_copy(struct output *output, struct bytes bytes)
 {
+    assert(output->count < OUTPUT_PARTS_MAX || !output->parts[output->count - 1].iov_base);
     if (!output->count || output->parts[output->count - 1].iov_base)
         output->parts[output->count++] = (struct iovec){0};
     output->parts[output->count - 1].iov_len += bytes.length;

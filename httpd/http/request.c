@@ -90,6 +90,7 @@ void request_restart_timeout(struct request *request)
 
 void request_move(struct request *request, struct request_list *list)
 {
+    assert(!request->slot || *request->slot == request); /* no other request has taken it */
     if (request->slot)
         *request->slot = NULL;
     request->slot = NULL;
@@ -138,6 +139,7 @@ static void count_answer(const struct request *request, unsigned status)
 
 void request_answer(struct request *request, unsigned status, struct reply answer)
 {
+    assert(!answer.stream || answer.stream->request == request);
     enter(request, request->state == REQUEST_SERVING ? REQUEST_ANSWERED : REQUEST_REFUSED);
     count_answer(request, status);
     size_t bytes = answer.stream ? answer.stream->text.length : answer.body_bytes;
@@ -474,6 +476,7 @@ void request_begin_2(struct request *request, bool has_body, const struct proble
 
 static void set_reserved(struct request *request, size_t bytes)
 {
+    assert(request->server->bodies_bytes >= request->bytes_reserved);
     request->server->bodies_bytes += bytes - request->bytes_reserved;
     request->client->held[POOL_BODY_BYTES] += (uint32_t)(bytes - request->bytes_reserved);
     request->bytes_reserved = bytes;
@@ -666,7 +669,10 @@ void request_end(struct request *request)
     drop_data(request);
     budget_release(&request->claim);
     budget_hold(&request->claim, &request->claim.sending, 0);
-    assert(!request->claim.bytes);
+    assert(!request->claim.bytes && !request->claim.on_granted);
+    /* Otherwise the next request of the connection would get a reply to this one. */
+    assert(!request->slot && !request->rpc && !request->list);
+    assert(!loop_timer_is_set(&request->timeout));
     request->on_body = NULL;
     request->trailers.length = 0;
     request_drop_body(request);

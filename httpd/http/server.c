@@ -8,6 +8,7 @@
 #include "httpd/http/connection.h"
 #include "httpd/http/tcp.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/sockios.h>
@@ -437,6 +438,7 @@ void server_close(struct server *server)
         return; /* it was never opened */
     while ((connection = TAILQ_FIRST(&server->connections)))
         connection_free(connection);
+    assert(!server->ready_count && !server->streamed_count && TAILQ_EMPTY(&server->streaming));
     stop_accepting(server);
     loop_timer_cancel(server->loop, &server->hold_timer);
     loop_timer_cancel(server->loop, &server->pause_timer);

@@ -18,6 +18,7 @@
 #include "httpd/http/share.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -305,6 +306,7 @@ void *call_begin(struct request *request, const struct schema *schema, size_t by
     /* The wait for a leader, a daemon or new tokens counts towards the time limit, but that for memory does not. */
     if ((request->data || request->knowledge != KNOWLEDGE_LOCAL) && !request->claim.reserved)
         request->waiting_since_ms = request->started_us / 1000;
+    assert(request->state == REQUEST_SERVING && bytes >= sizeof(struct call));
     if (request->data)
         return begin_again(request->data, bytes);
     struct call *call = memory_new_zeroed(1, bytes);

@@ -11,6 +11,7 @@
 #include "httpd/http/reply.h"
 #include "proto/commands/user.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -208,6 +209,7 @@ void duplex_end(struct duplex *duplex, const struct etcd_error *error)
 static void take_unsent(struct duplex *duplex)
 {
     struct buffer empty = duplex->out.text;
+    assert(!empty.length); /* the old text would be sent again */
     duplex->out.text = duplex->unsent;
     duplex->unsent = empty;
 }

@@ -6,6 +6,7 @@
 #include "proto/commands/command.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* If the command fails, as without a leader, writes do not wait, and one of them tries again after this
@@ -31,6 +32,7 @@ static void on_result(void *context, unsigned status)
     struct etcd_writes *writes = context;
     struct loop *loop = writes->front->loop;
     struct request *request;
+    assert(writes->is_enabling && !loop_timer_is_set(&writes->timer)); /* one command at a time */
     if (status == PROTO_STATUS_BUSY && loop_now_ms(loop) < writes->busy_end_ms) {
         loop_timer_set(loop, &writes->timer, loop_now_ms(loop) + BUSY_PAUSE_MS, enable_counting,
                        writes);

@@ -8,6 +8,7 @@
 #include "proto/commands/token.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* More than the text of one chunk and less than that of two. A filter makes the texts shorter. */
@@ -39,7 +40,7 @@ struct fetch {
     struct rpc *rpc;
     uint32_t chunk; /* the number of the next one; 0: a pass begins */
 
-    size_t count;
+    size_t count, count_max;
     struct fetch_range ranges[];
 };
 
@@ -277,6 +278,7 @@ static void on_chunk(void *context, unsigned status, struct wire_reader *body)
 static void ask_chunk(struct fetch *fetch)
 {
     struct rpc_options options = {.on_end = on_chunk, .context = fetch, .slot = &fetch->rpc};
+    assert(!fetch->rpc && !fetch->probes_left); /* the reply is for `current` */
     if (fetch->view.scan && !views_has_scan(fetch->front, &fetch->view)) {
         report(fetch, PROTO_STATUS_UNAVAILABLE);
     } else if (fetch->chunk) {
@@ -291,7 +293,6 @@ static void ask_chunk(struct fetch *fetch)
     }
 }
 
-/* Only ranges for a response wait for memory, and these belong to a call. */
 static void on_memory(struct request *request)
 {
     ask_chunk(((struct call *)request->data)->fetch);
@@ -299,6 +300,7 @@ static void on_memory(struct request *request)
 
 static void reserve_and_ask(struct fetch *fetch)
 {
+    assert(fetch->current->selection.field); /* only the ranges of a call's response wait */
     if (budget_reserve(&fetch->request->claim, selection_step_bytes(&fetch->current->selection),
                        on_memory))
         ask_chunk(fetch);
@@ -313,6 +315,7 @@ static void go_on(void *context)
     struct fetch_range *range = fetch->ranges, *end = range + fetch->count;
     while (range < end && range->selection.state >= SELECTION_SENDING)
         range++;
+    assert(!fetch->is_sending);
     fetch->current = range;
     if (range == end) {
         report(fetch, PROTO_STATUS_OK);
@@ -333,6 +336,7 @@ static void on_probe(void *context, unsigned status, struct wire_reader *body)
     struct fetch_range *range = context;
     struct fetch *fetch = range->fetch;
     struct chunk chunk = {0};
+    assert(fetch->probes_left);
     status = decode(status, body, &chunk);
     if (!status)
         status = chunk.head.scan ? PROTO_STATUS_UNAVAILABLE : take(range, &chunk);
@@ -349,6 +353,7 @@ static void on_probe(void *context, unsigned status, struct wire_reader *body)
 /* A probe needs no view, so all run at once. It fails with BUSY if its range has several chunks. */
 void fetch_begin(struct fetch *fetch, const struct fetch_options *options)
 {
+    assert(fetch->count && !fetch->options.on_end);
     fetch->options = *options;
     if (!options->kept_bytes_soft)
         fetch->options.kept_bytes_soft = ETCD_RANGE_KEPT_BYTES_SOFT;
@@ -368,6 +373,7 @@ void fetch_begin(struct fetch *fetch, const struct fetch_options *options)
 /* While memory is spare, the next chunk is read while this one is sent. */
 enum stream_outcome fetch_read(struct fetch *fetch, size_t index, struct buffer *into)
 {
+    assert(index < fetch->count && fetch->is_sending);
     struct fetch_range *range = &fetch->ranges[index];
     bool has_text = selection_has_text(&range->selection) && !fetch->status;
     if (has_text)
@@ -393,11 +399,13 @@ struct fetch *fetch_new(struct request *request, size_t ranges_max)
         memory_new_zeroed(1, sizeof(*fetch) + ranges_max * sizeof(*fetch->ranges));
     fetch->front = request->front;
     fetch->request = request;
+    fetch->count_max = ranges_max;
     return fetch;
 }
 
 struct selection *fetch_add(struct fetch *fetch, const struct selection *selection)
 {
+    assert(fetch->count < fetch->count_max && !fetch->options.on_end);
     struct fetch_range *range = &fetch->ranges[fetch->count++];
     range->fetch = fetch;
     range->selection = *selection;

@@ -7,6 +7,7 @@
 #include "httpd/http/share.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,6 +65,7 @@ static void take_status(struct front *front, const struct raft_status *status)
 
 static void on_refreshed(void *context, const struct node_status *node)
 {
+    assert(etcd_of(context)->identity->is_refreshing);
     etcd_of(context)->identity->is_refreshing = false;
     if (node->raftd_up)
         take_status(context, &node->raft);
