@@ -13,6 +13,7 @@
 #include "proto/raft/snapshot.h"
 #include "proto/status/status.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -201,6 +202,7 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
 {
     struct feed *feed = context;
     struct store_status status;
+    assert(feed->asked);
     feed->asked = false;
     if (end == BUS_REPLIED)
         feed_on_answer(feed);
@@ -397,8 +399,9 @@ static bool feed_add_record(void *context, const struct record *record)
 static bool feed_call(struct feed *feed)
 {
     struct feed_call *call = feed->calls;
+    assert(feed->calls_count < FEED_CALLS_MAX);
     while (call->feed)
-        call++; /* the caller has checked that one is free */
+        call++;
     *call = (struct feed_call){.feed = feed,
                                .first_index = feed->next_index,
                                .count = format_count(&feed->apply, feed->format),
@@ -536,6 +539,7 @@ const struct hello *feed_storaged_hello(const struct feed *feed)
 static void feed_on_up(void *context)
 {
     struct feed *feed = context;
+    assert(!feed->calls_count && !feed->asked); /* no call outlives its connection */
     feed->state = FEED_ASKING;
     feed->up_since_ms = loop_now_ms(feed->options.loop);
     feed->outages_ms += feed->up_since_ms - feed->down_since_ms;

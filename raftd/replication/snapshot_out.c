@@ -7,6 +7,7 @@
 #include "proto/raft/snapshot.h"
 #include "proto/status/conditions.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -109,6 +110,7 @@ static void stream_close(struct stream *stream)
 {
     struct snapshot_out *out = stream->out;
     struct buffer body = {0};
+    assert(out->stream == stream);
     out->stream = NULL;
     stream->is_over = true;
     snapshot_close_encode(&body, stream->view);
@@ -245,6 +247,7 @@ static void stream_forward(struct stream *stream, const struct snapshot_part *pa
     struct install_chunk chunk = {stream->chunks_sent, part->chunk, part->chunk_bytes};
     uint32_t records = snapshot_chunk_count(part->chunk, part->chunk_bytes);
     struct buffer body = {0};
+    assert(stream->chunks_sent - stream->chunks_accepted < SNAPSHOT_OUT_WINDOW_MAX);
     install_chunk_encode(&body, &chunk);
     stream->in_flight[stream->chunks_sent % SNAPSHOT_OUT_WINDOW_MAX] =
         (struct sent_chunk){part->chunk_bytes, records, stream_now_ms(stream)};
@@ -263,6 +266,7 @@ static void on_chunk(void *context, enum bus_end end, uint16_t type, struct wire
 {
     struct stream *stream = context;
     struct snapshot_part part;
+    assert(stream->is_reading);
     stream->is_reading = false;
     if (stream_returned(stream, end, "storaged")) {
         if (type != PROTO_SNAPSHOT_CHUNK || snapshot_part_decode(body, &part)) {

@@ -3,6 +3,7 @@
 #include "common/timeouts.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define FRONTS_MAX (2 * LIMIT_BUS_PEERS_MAX) /* each connection may have been replaced */
@@ -192,6 +193,7 @@ static void on_due(void *context, enum bus_end end, uint16_t type, struct wire_r
 {
     struct lease_barrier *barrier = context;
     const struct lease_barrier_options *options = &barrier->options;
+    assert(barrier->is_calling);
     barrier->is_calling = false;
     if (end == BUS_TIMED_OUT || !consensus_is_leader(options->consensus))
         return;

@@ -9,6 +9,7 @@
 #include "proto/raft/renewal.h"
 #include "proto/reads/lease_list.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -237,6 +238,7 @@ static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_
     struct pending_lease *pending = context;
     struct leases *leases = pending->leases;
     struct buffer clears = {0};
+    assert(pending->read == READ_CONFIRMED && leases->uses);
     leases->uses--;
     leases->probe_ms = loop_now_ms(leases->options.loop) + LEASES_PROBE_MS;
     pending->read = 0;
@@ -302,6 +304,7 @@ static void use(struct pending_lease *pending, uint64_t index_min)
     struct buffer body = {0};
     uint16_t type = encode_use(
         &body, pending, consensus_raft(leases->options.consensus)->hard_state.term, index_min);
+    assert(pending->read != READ_CONFIRMED); /* one call at a time */
     pending->read = READ_CONFIRMED;
     if (bus_call(feed_storaged(leases->options.feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX,
                  on_used, pending)) {

@@ -3,6 +3,7 @@
 #include "proto/message.h"
 #include "proto/raft/quota.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,6 +38,7 @@ static struct batch *pop(struct quota_checks *checks)
 {
     struct batch *batch = STAILQ_FIRST(&checks->waiting);
     STAILQ_REMOVE_HEAD(&checks->waiting, link);
+    assert(checks->bytes >= batch->request.body.left);
     checks->bytes -= batch->request.body.left;
     checks->sent_commands = 0;
     return batch;
@@ -99,6 +101,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
 {
     struct quota_checks *checks = context;
     struct quota_checked reply;
+    assert(checks->sent_commands); /* so the first batch is still the one that was sent */
     if (bus_is_disconnect(end))
         return_first(checks, NULL);
     else if (end == BUS_REPLIED && type == PROTO_QUOTA_CHECKED &&
@@ -116,6 +119,7 @@ static bool send_first(struct quota_checks *checks)
     struct propose_record record;
     struct buffer message = {0};
     (void)propose_decode_any(batch->request.type, &body, &(struct propose_head){0}, &list);
+    assert(list.left); /* raftd_on_propose has checked the message */
     checks->sent_commands = list.left;
     quota_check_begin(&message, &(struct quota_check){batch->index_min});
     while (propose_next(&list, &record))

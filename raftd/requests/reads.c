@@ -2,6 +2,7 @@
 
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct pending_read {
@@ -82,6 +83,7 @@ void reads_on_index(struct reads *reads, uint64_t read, uint64_t index)
     struct pending_read *pending = reads_find(reads, read);
     if (!pending)
         return;
+    assert(read && consensus_raft(reads->consensus)->role == RAFT_LEADER);
     struct read_index_reply reply = {.status = PROTO_STATUS_OK, .index = index};
     reads_answer(&pending->route, &reply);
     pending->read = 0;

@@ -6,6 +6,7 @@
 #include "proto/contracts/applied_file.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -119,6 +120,7 @@ static bool must_hold(const struct router *router, const struct request *request
 static void hold(struct router *router, struct request *request)
 {
     struct loop *loop = router->options.loop;
+    assert(!request->forwarder && rule_of(router, request)->server == LEADER);
     if (!request->message.length)
         request = request_keep(request, 0);
     TAILQ_INSERT_TAIL(&router->held, request, link);
@@ -184,6 +186,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
 {
     struct request *request = context;
     struct router *router = request->router;
+    assert(!request->is_superseded || rule_of(router, request)->retry == IF_LOST);
     TAILQ_REMOVE(&router->forwarded, request, link);
     if (request->is_superseded) {
         request_free(request);
@@ -216,6 +219,7 @@ static void forward(struct router *router, struct request *request)
     const struct router_rule *rule = rule_of(router, request);
     struct peers *peers = router->options.peers;
     uint64_t leader = router->raft->leader, term = router->raft->hard_state.term;
+    assert(!request->forwarder && !request->is_superseded);
     if (request->type == PROTO_RENEW && count_forwarded(router, PROTO_RENEW) >= RENEWS_MAX) {
         retry(router, request, PROTO_STATUS_BUSY);
         return;
@@ -397,6 +401,7 @@ void router_on_silent(struct router *router, uint64_t member)
 /* A request frees its slot before it is routed, because it may be held again. */
 void router_flush(struct router *router)
 {
+    assert(!router->held_count == TAILQ_EMPTY(&router->held));
     take_back_returned(router);
     for (unsigned left = router->held_count; left > 0; left--) {
         struct request *request = pop(&router->held);
