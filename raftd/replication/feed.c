@@ -347,6 +347,8 @@ static bool feed_on_applied(struct feed *feed, const struct feed_call *call, uin
         return false;
     /* Otherwise the results were too large for one message. */
     bool is_whole = list.left == call->count;
+    /* An earlier APPLY may have timed out. */
+    proposals_on_skipped(feed->options.proposals, call->first_index - 1);
     proposals_on_answered(feed->options.proposals, reply.answered_index);
     for (uint64_t index = call->first_index; applied_next(&list, &result); index++)
         proposals_on_applied(feed->options.proposals, index, result.result, result.result_bytes);

@@ -50,6 +50,21 @@ START_TEST(test_results_that_exceed_a_frame_are_unknown)
 }
 END_TEST
 
+START_TEST(test_results_of_an_apply_that_timed_out_are_unknown)
+{
+    world_start(1);
+    storaged.hangs = true;
+    struct call *first = call_propose(1, 1);
+    world_advance(2 * STEP_MS);
+    struct call *second = call_propose(1, 1);
+    world_advance(FEED_APPLY_MS_MAX - STEP_MS);
+    storaged_resume();
+    ck_assert_uint_eq(first->status, PROTO_STATUS_UNKNOWN);
+    ck_assert_uint_eq(second->status, PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_window_and_batches_of_entries)
 {
     const size_t bytes = 100000;
@@ -267,4 +282,4 @@ UNIT_MAIN("request_limits", test_large_entry_is_copied_once_in_a_turn,
           test_uncommitted_bytes_on_a_tight_disk, test_results_that_exceed_a_frame_are_unknown,
           test_window_and_batches_of_entries, test_waiting_reads, test_waiting_leases,
           test_calls_to_a_hung_storaged, test_silence_of_storaged, test_absence_of_storaged,
-          test_calls_for_expired_leases)
+          test_calls_for_expired_leases, test_results_of_an_apply_that_timed_out_are_unknown)
