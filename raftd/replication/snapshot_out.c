@@ -27,9 +27,9 @@ struct stream {
     uint64_t member;
     bool is_wanted; /* the member has asked for it */
     bool is_over;
-    unsigned calls; /* in flight */
-    uint64_t view;
-    struct install_end end; /* index, term, keys, hash; the configuration is `configuration` */
+    unsigned calls;            /* in flight */
+    uint64_t view, view_epoch; /* the number is valid only in the storaged with this boot epoch */
+    struct install_end end;    /* index, term, keys, hash; the configuration is `configuration` */
     uint8_t configuration[LIMIT_CONFIGURATION_BYTES_MAX];
     uint32_t chunks_read, chunks_sent, chunks_accepted;
     struct sent_chunk in_flight[SNAPSHOT_OUT_WINDOW_MAX]; /* at number % WINDOW_MAX */
@@ -78,9 +78,11 @@ static void stream_unref(struct stream *stream)
 static int stream_ask_storaged(struct stream *stream, uint16_t type, struct buffer *body,
                                bus_reply_fn *fn)
 {
-    struct bus_client *client = feed_storaged(stream->out->options.feed);
-    int code =
-        bus_call(client, type, body, stream_now_ms(stream) + SNAPSHOT_OUT_CHUNK_MS_MAX, fn, stream);
+    struct feed *feed = stream->out->options.feed;
+    if (stream->view && stream->view_epoch != feed_storaged_hello(feed)->boot_epoch)
+        return BUS_DOWN;
+    int code = bus_call(feed_storaged(feed), type, body,
+                        stream_now_ms(stream) + SNAPSHOT_OUT_CHUNK_MS_MAX, fn, stream);
     stream->calls += code == 0;
     return code;
 }
@@ -370,6 +372,7 @@ static void on_opened(void *context, enum bus_end end, uint16_t type, struct wir
             stream_fail(stream, proto_status_name(opened.status));
         } else {
             stream->view = opened.view;
+            stream->view_epoch = feed_storaged_hello(stream->out->options.feed)->boot_epoch;
             stream->end = (struct install_end){.index = opened.index,
                                                .term = opened.term,
                                                .keys = opened.keys,

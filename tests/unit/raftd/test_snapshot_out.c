@@ -44,6 +44,7 @@ static struct {
     size_t window_bytes, window_bytes_max;
     unsigned opened, closed, begun, ended, sent_ok, sent_failed;
     bool failed; /* as reported to consensus */
+    struct hello storaged;
 } world;
 
 /* ---- replaced functions ---- */
@@ -60,6 +61,12 @@ uint64_t __wrap_loop_now_ms(const struct loop *of)
 struct bus_client *feed_storaged(struct feed *feed)
 {
     return (struct bus_client *)feed;
+}
+
+const struct hello *feed_storaged_hello(const struct feed *feed)
+{
+    (void)feed;
+    return &world.storaged;
 }
 
 const struct raft *consensus_raft(const struct consensus *consensus)
@@ -435,6 +442,20 @@ START_TEST(test_snapshot_out_any_failure_ends_the_transfer_once)
 }
 END_TEST
 
+/* In the new process, the same number may name the view of a backup. */
+START_TEST(test_snapshot_out_neither_reads_nor_closes_a_view_of_an_earlier_storaged)
+{
+    begin(6, 100);
+    snapshot_out_begin(out, MEMBER);
+    answer(oldest(false));
+    world.storaged.boot_epoch++;
+    run(false);
+    ck_assert_uint_eq(world.sent_failed, 1);
+    ck_assert_uint_eq(world.chunks_read + world.closed, 0);
+    end();
+}
+END_TEST
+
 START_TEST(test_snapshot_out_sends_nothing_after_it_was_stopped)
 {
     for (unsigned after = 0; after < 20; after++) {
@@ -532,4 +553,5 @@ UNIT_MAIN("snapshot_out", test_snapshot_out_pause_concerns_only_one_member,
           test_snapshot_out_window_stays_small_for_a_slow_member,
           test_snapshot_out_keeps_the_log_until_the_member_has_caught_up,
           test_snapshot_out_any_failure_ends_the_transfer_once,
+          test_snapshot_out_neither_reads_nor_closes_a_view_of_an_earlier_storaged,
           test_snapshot_out_sends_nothing_after_it_was_stopped)
