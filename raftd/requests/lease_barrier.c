@@ -210,8 +210,10 @@ void lease_barrier_flush(struct lease_barrier *barrier)
     const struct lease_barrier_options *options = &barrier->options;
     const struct hello *storaged = feed_storaged_hello(options->feed);
     uint64_t now_ms = loop_now_ms(options->loop);
-    if (barrier->is_open && !barrier->leader && storaged->boot_epoch != barrier->call_epoch)
-        barrier->is_open = false;
+    if (storaged->boot_epoch != barrier->call_epoch) {
+        barrier->is_open = barrier->is_open && barrier->leader;
+        barrier->passed_ms = 0; /* each process has its own clock for leases */
+    }
     if (barrier->is_open)
         advance(barrier);
     if (barrier->is_calling || (barrier->is_open && !barrier->leader) ||

@@ -44,7 +44,7 @@ struct pending_lease {
 
 struct poll_call {
     struct leases *leases;
-    uint64_t term; /* 0: free */
+    uint64_t poll; /* 0: free */
 };
 
 struct leases {
@@ -53,11 +53,10 @@ struct leases {
     uint32_t key_budget, short_key_budget;
     uint64_t read_last;
     struct pending_lease pending[LEASES_PENDING_MAX];
-    unsigned uses;         /* calls of LEASE_USE and LEASE_LIST_USE in flight */
-    uint64_t probe_ms;     /* one of them should end by then */
-    uint64_t poll_read;    /* confirms the leader for the next poll; 0: none */
-    uint64_t asked_term;   /* of the poll that is under way; 0: there is none */
-    uint64_t ask_ms;       /* no poll begins before */
+    unsigned uses;     /* calls of LEASE_USE and LEASE_LIST_USE in flight */
+    uint64_t probe_ms; /* one of them should end by then */
+    uint64_t poll;   /* the one under way, and the read that confirms the leader for it; 0: none */
+    uint64_t ask_ms; /* no poll begins before */
     uint64_t poll_index;   /* the end of the log when the last poll began */
     uint64_t report_index; /* of the last command that storaged has asked for */
     uint64_t report_epoch; /* of that storaged */
@@ -347,7 +346,7 @@ bool leases_admit(struct leases *leases, struct message_list commands)
 
 static void poll_later(struct leases *leases)
 {
-    leases->asked_term = leases->doubted_id = 0;
+    leases->poll = leases->doubted_id = 0;
     leases->ask_ms = loop_now_ms(leases->options.loop) + LEASES_RETRY_MS;
 }
 
@@ -356,11 +355,11 @@ static void poll_later(struct leases *leases)
 static bool end_call(struct poll_call *call, enum bus_end end, uint16_t type, uint16_t wanted)
 {
     struct leases *leases = call->leases;
-    bool is_current = call->term == leases->asked_term;
-    call->term = 0;
+    bool is_current = call->poll == leases->poll;
+    call->poll = 0;
     if (!is_current)
         return false;
-    leases->asked_term = leases->doubted_id = 0;
+    leases->poll = leases->doubted_id = 0;
     if (end != BUS_REPLIED || type != wanted)
         poll_later(leases);
     return end == BUS_REPLIED && type == wanted;
@@ -369,12 +368,13 @@ static bool end_call(struct poll_call *call, enum bus_end end, uint16_t type, ui
 static void begin_call(struct leases *leases, uint16_t type, struct buffer *body, bus_reply_fn *fn)
 {
     struct poll_call *call = leases->polls;
-    while (call->term && ++call < leases->polls + POLLS_MAX)
+    assert(leases->poll);
+    while (call->poll && ++call < leases->polls + POLLS_MAX)
         ;
     if (call < leases->polls + POLLS_MAX &&
         !bus_call(feed_storaged(leases->options.feed), type, body,
                   loop_now_ms(leases->options.loop) + LEASES_POLL_MS_MAX, fn, call))
-        *call = (struct poll_call){leases, leases->asked_term};
+        *call = (struct poll_call){leases, leases->poll};
     else
         poll_later(leases);
 }
@@ -401,7 +401,8 @@ static void ask_again(struct leases *leases, uint64_t id)
     struct lease_use show = {.leadership = raft->hard_state.term,
                              .index_min = raft->terms.last_index,
                              .request = {.action = LEASE_SHOW, .id = id, .token = TOKEN_ADMIN}};
-    leases->asked_term = raft->hard_state.term;
+    assert(!leases->poll); /* no other call uses `doubted_revoke` */
+    leases->poll = ++leases->read_last | READ_FLAG;
     leases->doubted_id = id;
     begin_call(leases, PROTO_LEASE_USE, lease_use_message(&show), on_shown);
 }
@@ -468,17 +469,16 @@ void leases_flush(struct leases *leases, uint32_t key_budget, uint32_t short_key
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
         feed_probe(leases->options.feed);
     }
-    if (!may_age || leases->asked_term || now_ms < leases->ask_ms ||
+    if (!may_age || leases->poll || now_ms < leases->ask_ms ||
         !consensus_is_leader(leases->options.consensus) || !raft_has_committed_own_term(raft) ||
         !feed_is_up(leases->options.feed))
         return;
-    leases->asked_term = raft->hard_state.term;
     leases->poll_index = raft->terms.last_index;
     if (leases->has_named)
         memset(leases->named, 0, sizeof(leases->named));
     leases->has_named = false;
-    leases->poll_read = ++leases->read_last | READ_FLAG;
-    if (consensus_read(leases->options.consensus, leases->poll_read, 0, 0) != RAFT_DONE)
+    leases->poll = ++leases->read_last | READ_FLAG;
+    if (consensus_read(leases->options.consensus, leases->poll, 0, 0) != RAFT_DONE)
         poll_later(leases);
 }
 
@@ -491,7 +491,7 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
     struct pending_lease *pending = find(leases, read);
     if (pending)
         use(pending, index_for(pending, index));
-    else if (read == leases->poll_read)
+    else if (read == leases->poll)
         send_poll(leases);
     return true;
 }
@@ -500,7 +500,7 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
 void leases_on_leadership_lost(struct leases *leases)
 {
     leases->report_index = 0; /* the entry may be truncated */
-    leases->asked_term = leases->poll_read = leases->doubted_id = 0;
+    leases->poll = leases->doubted_id = 0;
     for (unsigned i = 0; i < LEASES_PENDING_MAX; i++) {
         struct pending_lease *pending = &leases->pending[i];
         if (pending->read)

@@ -35,7 +35,7 @@ MISSES = [
     ("a restarted storaged lets leases expire without a barrier", "fe6a2ae6",
      "tests/unit/raftd/whole/raftd_test_lease_races", "test_restart_of_storaged_cancels_the_barrier", [
          ("raftd/requests/lease_barrier.c",
-          "if (barrier->is_open && !barrier->leader && storaged->boot_epoch != barrier->call_epoch)", "if (false)"),
+          "if (storaged->boot_epoch != barrier->call_epoch)", "if (false)"),
          ("storaged/serve/expiry.c",
           "poll->may_save); lease_times_on_barrier(expiry->times, expiry->passed_ms);",
           "poll->may_save); "
@@ -44,8 +44,8 @@ MISSES = [
     ("leases outlive their time because each poll waits three times", "334ca25f",
      "tests/unit/raftd/whole/raftd_test_lease_races", "test_poll_waits_for_the_whole_log", [
          ("raftd/requests/leases.c",
-          "if (!may_age || leases->asked_term ||",
-          "if (!may_age || leases->asked_term || feed_applied_index(leases->options.feed) < leases->report_index ||"),
+          "if (!may_age || leases->poll ||",
+          "if (!may_age || leases->poll || feed_applied_index(leases->options.feed) < leases->report_index ||"),
          ("raftd/requests/leases.c", ".index_min = leases->poll_index,", ".index_min = raft->terms.last_index,"),
      ]),
     ("a page is verified at most once in each process", "3faab9a5",

@@ -133,6 +133,9 @@ START_TEST(test_hung_processes_delay_an_expiry_by_a_second)
     ck_assert_uint_eq(storaged.passed_ms, 0);
     world_advance(STEP_MS);
     ck_assert_uint_eq(storaged.passed_ms, 7);
+    storaged_stop();
+    storaged_start_again();
+    ck_assert_uint_eq(storaged.passed_ms, 0); /* the barrier was for the earlier process */
     world_stop();
 }
 END_TEST
