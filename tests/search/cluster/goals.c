@@ -28,6 +28,14 @@ static struct {
     {"a lasting cut between two nodes"},
     {"the end of an excuse"},
     {"short disturbances"},
+    /* Clients of gRPC: */
+    {"many gRPC calls on one connection"},
+    {"a gRPC call that is cancelled"},
+    {"a gRPC deadline that expires"},
+    {"a gRPC client that withholds its window"},
+    {"a gRPC client whose socket is full"},
+    {"a gRPC call that GOAWAY excludes"},
+    {"a gRPC call that outlasts GOAWAY"},
     /* Parts of the daemons: */
     {"pacing"},
     {"a checkpoint with a memtable"},

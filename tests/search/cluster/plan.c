@@ -34,6 +34,7 @@ void plan_choose(uint64_t seed)
     /* Only clients/bulk.c reaches the quota. */
     plan.value_bytes = random_scale(8, plan.quota_bytes ? 1000 : 12000);
     plan.request_pause_us = random_scale(40 * MS, 600 * MS);
+    plan.grpc_percent = one_in(6) ? 0 : one_in(2) ? 50 : 100;
     plan.fault_pause_us = random_scale(700 * MS, 6 * SECOND);
     small_limits.batch_records = (unsigned)random_scale(4, LIMIT_BATCH_RECORDS_MAX);
     small_limits.log_kept_entries = (unsigned)random_scale(8, LIMIT_LOG_KEPT_ENTRIES);

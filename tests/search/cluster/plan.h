@@ -16,6 +16,7 @@ extern struct plan {
     uint64_t history_bytes, history_age_us; /* 0: the default */
     uint64_t delay_us, sync_us;             /* of a sound link and disk */
     uint64_t value_bytes;                   /* at most */
+    unsigned grpc_percent;                  /* of the requests to etcd's API */
     uint64_t request_pause_us, fault_pause_us;
 } plan;
 

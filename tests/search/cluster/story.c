@@ -4,6 +4,7 @@
 #include "tests/search/cluster/degraded.h"
 #include "tests/search/cluster/faults.h"
 #include "tests/search/cluster/goals.h"
+#include "tests/search/cluster/grpc/channel.h"
 #include "tests/search/cluster/operator.h"
 #include "tests/search/cluster/plan.h"
 #include "tests/search/cluster/verification.h"
@@ -38,6 +39,7 @@ static void keep_one_node_broken(void)
     if (faults_have_changed_members())
         require_all_ready("changes of members");
     operator_await_repairs(1);
+    are_clients_unruly = false;
     clients_begin_calm(faults_break_one_node(SETTLE_US));
     pause_us(CALM_US);
     clients_stop();

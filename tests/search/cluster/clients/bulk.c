@@ -44,6 +44,7 @@ static void rest(uint64_t us_max)
 static void *run(void *unused)
 {
     struct client *client = client_new("bulk");
+    client->grpc_percent = plan.grpc_percent;
     while (now_us < end_us) {
         fill(client);
         range_read_with_etcd(client, &range);

@@ -2,6 +2,8 @@
 
 #include "common/text.h"
 #include "tests/search/cluster/goals.h"
+#include "tests/search/cluster/grpc/channel.h"
+#include "tests/search/cluster/grpc/gateway.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
 
@@ -52,7 +54,8 @@ void client_pause(void)
 static void *run_client(void *context)
 {
     const struct kind *kind = context;
-    for (struct client *client = client_new(kind->name); !is_stopping; client_pause())
+    struct client *client = client_new(kind->name);
+    for (client->grpc_percent = plan.grpc_percent; !is_stopping; client_pause())
         kind->round(client);
     return NULL;
 }
@@ -146,6 +149,9 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     REQUIRE(vasprintf(&text, format, values) > 0, "no memory");
     int line = (int)strcspn(text, "\n");
     bool is_etcd = !strncmp(text, "POST /v3/", 9) || !strncmp(text, "GET /health", 11);
+    bool is_grpc = random_below(100) < client->grpc_percent && grpc_can_send(text);
+    if (is_grpc && are_clients_unruly && !client->patience_us && one_in(12))
+        client->patience_us = random_scale(100, 100 * MS);
     bool has_token = client->token && !client->is_admin, is_patient = !client->patience_us;
     REQUIRE(asprintf(&request, "%.*s%s%s%s", line, text,
                      has_token ? "\nAuthorization: Bearer " : "", has_token ? client->token : "",
@@ -155,12 +161,18 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     uint64_t until_us = now_us + (is_patient ? PATIENCE_US : client->patience_us);
     client->patience_us = 0;
     note_sending(client);
-    trace(client->name, "-> n%u %.200s", client->node->number, text);
-    http_begin(http, client->node->machine,
-               client->is_admin ? "admin"
-               : is_etcd        ? "etcd"
-                                : "http",
-               request, until_us);
+    trace(client->name, "-> n%u %s%.200s", client->node->number, is_grpc ? "gRPC " : "", text);
+    if (is_grpc)
+        grpc_begin(http, client->node->machine, request,
+                   &(struct grpc_options){.until_us = until_us,
+                                          .has_deadline = !is_stream && one_in(2),
+                                          .is_calm = must_serve(client->node, now_us)});
+    else
+        http_begin(http, client->node->machine,
+                   client->is_admin ? "admin"
+                   : is_etcd        ? "etcd"
+                                    : "http",
+                   request, until_us);
     bool stays_open = is_stream && http->status == 200;
     while (!stays_open && http_continue(http, until_us))
         continue;

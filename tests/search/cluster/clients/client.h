@@ -1,5 +1,5 @@
 /* The clients. Each is a task that repeats the round of its kind, and checks each response as it arrives.
- * They use the HTTP API, and etcd's API through its JSON gateway. */
+ * They use the HTTP API, and etcd's API through its JSON gateway or gRPC. */
 #pragma once
 
 #include "common/json_tree.h"
@@ -18,6 +18,8 @@ struct client {
     bool is_admin;        /* it uses the admin socket, and is not owed a success */
     struct node *pinned;  /* gets all requests; NULL: any node */
     uint64_t patience_us; /* for the next request only */
+    unsigned
+        grpc_percent; /* of its requests to /v3/; these may be cancelled until the faults end */
     /* The last request, and what was true when it was sent: */
     struct node *node;
     uint64_t sent_us, sent_revision, shown_revision;

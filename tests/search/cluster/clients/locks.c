@@ -58,13 +58,15 @@ static void work_and_release(struct client *client, struct lease *lease, uint64_
 }
 
 /* Waits until the node should have removed a client that has left. False: that cannot be required, for example
- * because a response was on its way. */
+ * because a response was on its way. A gRPC client drops such a response, so it knows that there was none only if
+ * another client holds the lock. */
 static bool await_cleanup(const struct client *client)
 {
     pause_us(CLEANUP_US);
     return must_serve(client->node, client->sent_us) &&
            client->http.machine == client->node->machine && !client->http.status &&
-           !client->http.stream->peer->unread_bytes;
+           (client->http.carrier ? holders[true].client != client && now_us < holders[true].until_us
+                                 : !client->http.stream->peer->unread_bytes);
 }
 
 /* A waiter that has left is noticed when its turn comes, and then owns the lock for a moment. Its lease then has no time

@@ -55,9 +55,7 @@ static void send_request(struct http *http, const char *request, uint64_t until_
 static void ask(struct http *http, const char *address, const char *request, uint64_t until_us)
 {
     const char *end = NULL;
-    http_close(http);
-    http->input.length = http->head.length = http->body.length = 0;
-    http->is_complete = false;
+    http_reset(http);
     http->stream = stream_connect(http->machine, address);
     http->stream->observer = (struct observer){on_change, http->stream};
     send_request(http, request, until_us);
@@ -67,7 +65,6 @@ static void ask(struct http *http, const char *address, const char *request, uin
         take(http, &http->head, 0, (size_t)(end - text_of(&http->input)), 4);
     http->status = *text_of(&http->head) ? atoi(text_of(&http->head) + strlen("HTTP/1.1")) : 0;
     http->is_chunked = *http_header(http, "Transfer-Encoding: ");
-    (void)text_of(&http->body);
 }
 
 void http_begin(struct http *http, struct machine *machine, const char *address,
@@ -100,6 +97,8 @@ bool http_continue(struct http *http, uint64_t until_us)
 {
     if (!http->status || http->is_complete)
         return false;
+    if (http->carrier)
+        return http->carrier->read_more(http, until_us);
     while (!take_part(http))
         if (!receive(http, until_us))
             return false;
@@ -108,8 +107,21 @@ bool http_continue(struct http *http, uint64_t until_us)
 
 void http_close(struct http *http)
 {
-    if (http->stream)
+    if (http->carrier)
+        http->carrier->close(http);
+    else if (http->stream)
         stream_close(http->stream);
+}
+
+void http_reset(struct http *http)
+{
+    http_close(http);
+    free(http->carrier);
+    *http = (struct http){
+        .machine = http->machine, .input = http->input, .head = http->head, .body = http->body};
+    http->input.length = http->head.length = http->body.length = 0;
+    (void)text_of(&http->head);
+    (void)text_of(&http->body);
 }
 
 const char *http_header(const struct http *http, const char *name)

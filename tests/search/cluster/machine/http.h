@@ -3,7 +3,15 @@
 
 #include "tests/search/cluster/machine/network.h"
 
+/* Another protocol, which replaces http_continue and http_close (grpc/gateway.h). */
+struct http;
+struct carrier {
+    bool (*read_more)(struct http *http, uint64_t until_us);
+    void (*close)(struct http *http);
+};
+
 struct http {
+    struct carrier *carrier; /* NULL: HTTP/1.1. Otherwise other requests share the stream */
     struct machine *machine; /* the last one that was asked */
     struct stream *stream;
     int status;    /* 0: there was no response */
@@ -20,5 +28,7 @@ void http_begin(struct http *http, struct machine *machine, const char *address,
 bool http_continue(struct http *http, uint64_t until_us);
 /* Closes the connection. The response stays. */
 void http_close(struct http *http);
+/* Also forgets the response. */
+void http_reset(struct http *http);
 /* The text after the name of a header, such as "Location: ", or "". */
 const char *http_header(const struct http *http, const char *name);

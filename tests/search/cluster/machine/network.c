@@ -132,7 +132,8 @@ struct stream *stream_connect(struct machine *to, const char *address)
 
 size_t stream_room(const struct stream *stream)
 {
-    size_t room = now_us < stream->paced_until_us ? 0 : WINDOW_BYTES - stream->unread_bytes;
+    size_t window = stream->peer->buffer_bytes ? stream->peer->buffer_bytes : WINDOW_BYTES;
+    size_t room = now_us < stream->paced_until_us ? 0 : window - stream->unread_bytes;
     return stream->pace_bytes_per_s ? MIN(room, PACED_BYTES_MAX) : room;
 }
 
@@ -165,6 +166,12 @@ long stream_read(struct stream *stream, void *into, size_t length)
     if (was_full)
         tell(stream->peer->observer);
     return (long)count;
+}
+
+void stream_set_buffer(struct stream *stream, size_t bytes)
+{
+    stream->buffer_bytes = MIN(bytes, WINDOW_BYTES);
+    tell(stream->peer->observer);
 }
 
 void stream_shut(struct stream *stream)

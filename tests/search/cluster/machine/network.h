@@ -38,6 +38,7 @@ struct stream {
     uint64_t pace_bytes_per_s, paced_until_us; /* SO_MAX_PACING_RATE; 0: none */
     struct timer pace_timer;
     size_t unread_bytes; /* of those that it has sent */
+    size_t buffer_bytes; /* stream_set_buffer */
     struct buffer received;
     LIST_ENTRY(stream) link;
     STAILQ_ENTRY(stream) in_backlog;
@@ -62,6 +63,8 @@ size_t stream_room(const struct stream *stream);
 /* Both return a number of bytes, STREAM_WAITS or STREAM_RESET. Reading returns 0 at the end. */
 long stream_write(struct stream *stream, const void *bytes, size_t length);
 long stream_read(struct stream *stream, void *into, size_t length);
+/* SO_RCVBUF: the peer may send so many bytes that are not read yet. 0: the default. */
+void stream_set_buffer(struct stream *stream, size_t bytes);
 void stream_shut(struct stream *stream);
 void stream_close(struct stream *stream);
 
