@@ -109,10 +109,12 @@ static bool storaged_reserve(struct storaged *storaged, uint64_t bytes, uint64_t
 
 static void update_quota(struct storaged *storaged)
 {
-    if (quota_update(&storaged->quota, catch_up_is_pending(&storaged->catch_up)) &&
-        storaged->server)
-        (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_QUOTA_STATE,
-                              quota_state_message(storaged->quota.needs_checks));
+    if (!quota_update(&storaged->quota, catch_up_is_pending(&storaged->catch_up)) ||
+        !storaged->server)
+        return;
+    (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_QUOTA_STATE,
+                          quota_state_message(storaged->quota.needs_checks));
+    (void)bus_server_deliver(storaged->server, storaged->raftd_name);
 }
 
 /* Decodes APPLY, or APPLY_AND_ANSWER, which also has calls. */
@@ -468,7 +470,7 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
     token_calls_on_gone(storaged->token_calls, link);
 }
 
-/* The results of writes may be queued behind large replies, and raftd counts them as delivered. */
+/* The last chunk of a scan may still be queued, and the next process could not send it. */
 static void stop_if_drained(struct storaged *storaged)
 {
     if (loop_now_ms(storaged->loop) >= storaged->drain_end_ms ||

@@ -230,6 +230,8 @@ bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, st
 /* As bus_client_flush, for all clients. Returns whether the kernel has taken all messages;
  * bus_server_free discards the others. */
 bool bus_server_flush(struct bus_server *server);
+/* The same for the client with this name. True: its messages arrive even if this process is killed now. */
+bool bus_server_deliver(struct bus_server *server, uint64_t name);
 /* Sends a reply. It is lost if the caller has disconnected, or if the route consists of zeros because
  * nobody waits for the reply. `body` is as in bus_call. */
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body);

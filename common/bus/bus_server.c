@@ -105,16 +105,25 @@ bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, st
     return route.link != 0;
 }
 
+static bool link_flush(struct link *link)
+{
+    bus_stream_flush(link->stream);
+    return !bus_stream_unsent_bytes(link->stream);
+}
+
 bool bus_server_flush(struct bus_server *server)
 {
-    size_t unsent_bytes = 0;
-    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++) {
-        if (!server->links[i].is_greeted)
-            continue;
-        bus_stream_flush(server->links[i].stream);
-        unsent_bytes += bus_stream_unsent_bytes(server->links[i].stream);
-    }
-    return !unsent_bytes;
+    bool is_complete = true;
+    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
+        if (server->links[i].is_greeted)
+            is_complete &= link_flush(&server->links[i]);
+    return is_complete;
+}
+
+bool bus_server_deliver(struct bus_server *server, uint64_t name)
+{
+    uint64_t number = link_of_name(server, name);
+    return number && link_flush(link_find(server, number));
 }
 
 void bus_refuse(const struct bus_route *route, uint16_t status, const char *text)

@@ -59,8 +59,8 @@ LIST_FORMAT(applied, applied_head, applied_result)
 /* APPLY_AND_ANSWER is APPLY with the calls of front ends (PROPOSE) that wait for results of these
  * entries. storaged sends them the results itself, in CALL_RESULT, which saves the way through raftd. Its
  * reply also contains the results, because raftd sends those of the other calls: a front end may not be
- * connected to storaged, or not all of its entries may have been applied. raftd sends it, also
- * without calls, whenever it has proposals: results of APPLY may lack their records (eval.h). */
+ * connected to storaged, its socket may be full, or not all of its entries may have been applied. raftd
+ * sends it, also without calls, whenever it has proposals: results of APPLY may lack their records (eval.h). */
 
 struct waiting_call {
     uint64_t front;       /* the boot epoch in the HELLO of the front end */

@@ -34,15 +34,17 @@ uint64_t answers_send(struct bus_server *server, struct message_list calls,
                       struct message_list results, uint64_t end)
 {
     struct waiting_call call;
+    struct message_list sent = calls;
     struct buffer message = {0};
     uint64_t answered_index = 0;
+    unsigned count = 0;
     (void)buffer_reserve(&message,
                          results.reader.left + results.left * sizeof(struct result_record));
-    while (waiting_calls_next(&calls, &call) && encode_result(&results, end, &call, &message)) {
-        if (!bus_server_cast(server, call.front, PROTO_CALL_RESULT, &message))
-            break;
-        answered_index = end - results.left - 1;
-    }
+    while (waiting_calls_next(&calls, &call) && encode_result(&results, end, &call, &message) &&
+           bus_server_cast(server, call.front, PROTO_CALL_RESULT, &message))
+        count++;
     buffer_free(&message);
+    while (count-- && waiting_calls_next(&sent, &call) && bus_server_deliver(server, call.front))
+        answered_index = call.first_index + call.count - 1;
     return answered_index;
 }

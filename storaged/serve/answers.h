@@ -6,6 +6,8 @@
 
 /* Sends the results of the calls. `results` is the list in the reply to raftd, and belongs to the entries
  * before `end`. Stops at a call whose front end is not connected, or whose entries were not all applied.
- * Returns the last index of the last answer, or 0. */
+ *
+ * Returns the index up to which the kernel has taken the answers, or 0. An answer that is only queued would
+ * be lost in a crash. So raftd sends that answer too, and the front end uses the copy that arrives first. */
 uint64_t answers_send(struct bus_server *server, struct message_list calls,
                       struct message_list results, uint64_t end);

@@ -264,6 +264,12 @@ bool bus_server_flush(struct bus_server *server)
     return true;
 }
 
+bool bus_server_deliver(struct bus_server *server, uint64_t name)
+{
+    (void)server, (void)name;
+    return true;
+}
+
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)
 {
     if (route->server && route->link == route->server->link)

@@ -152,5 +152,26 @@ START_TEST(test_answers_stop_at_a_call_that_cannot_be_answered)
 }
 END_TEST
 
+/* A front end that is busy does not read its socket, and a crash of storaged would lose the result. */
+START_TEST(test_answers_behind_a_full_socket_are_left_to_raftd)
+{
+    static const struct waiting_call calls[] = {{21, 9, 2, 1}, {20, 7, 3, 1}};
+    struct buffer large = {0};
+    open_fronts();
+    call_result_encode(&large, &(struct call_result){.correlation = 1});
+    memset(buffer_reserve(&large, 1 << 20), 0, 1 << 20);
+    large.length += 1 << 20;
+    for (unsigned i = 0; i < 64; i++)
+        ck_assert(bus_server_cast(harness.storaged.server, 20, PROTO_CALL_RESULT,
+                                  &(struct buffer){.bytes = large.bytes, .length = large.length}));
+    ck_assert_uint_eq(apply_and_answer(calls, 2, 2), 2);
+    HARNESS_UNTIL(&harness, fronts[0].correlation == 7);
+    ck_assert_uint_eq(apply_and_answer(calls, 2, 2), 3);
+    buffer_free(&large);
+    close_fronts();
+}
+END_TEST
+
 UNIT_MAIN("answers", test_answers_reach_the_front_ends_that_wait_for_them,
+          test_answers_behind_a_full_socket_are_left_to_raftd,
           test_answers_stop_at_a_call_that_cannot_be_answered)
