@@ -36,6 +36,8 @@ static struct {
     {"a gRPC client whose socket is full"},
     {"a gRPC call that GOAWAY excludes"},
     {"a gRPC call that outlasts GOAWAY"},
+    {"the progress of several watches on a stream"},
+    {"several renewals in flight on a stream"},
     /* Parts of the daemons: */
     {"pacing"},
     {"a checkpoint with a memtable"},

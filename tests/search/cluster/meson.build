@@ -58,7 +58,7 @@ sim_cluster = executable('conure-sim-cluster', 'damage.c', 'degraded.c', 'disk_d
   'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c', 'verification.c',
   'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c',
-  'grpc/channel.c', 'grpc/gateway.c', 'grpc/methods.c',
+  'clients/keep_alives.c', 'clients/watch_streams.c', 'grpc/channel.c', 'grpc/gateway.c', 'grpc/methods.c',
   link_with: machine_lib, link_depends: modules, dependencies: [proto_dep, cjson, etcd_codec_dep, nghttp2],
   export_dynamic: true, kwargs: simulated)
 

@@ -16,11 +16,16 @@ static const struct kind {
     void (*round)(struct client *client);
     unsigned least, most; /* clients of this kind */
     bool needs_tokens;
+    void (*grpc_round)(struct client *client); /* sometimes replaces `round` */
 } kinds[] = {
-    {"keys", keys_round, 1, 5},          {"watch", watches_round, 0, 3},
-    {"lease", leases_round, 0, 8},       {"long", long_lease_round, 0, 2},
-    {"lock", locks_round, 0, 3},         {"observer", observer_round, 1, 1},
-    {"token", tokens_round, 0, 2, true}, {"stranger", stranger_round, 1, 2, true},
+    {"keys", keys_round, 1, 5},
+    {"watch", watches_round, 0, 3, .grpc_round = watch_streams_round},
+    {"lease", leases_round, 0, 8, .grpc_round = keep_alives_round},
+    {"long", long_lease_round, 0, 2},
+    {"lock", locks_round, 0, 3},
+    {"observer", observer_round, 1, 1, .grpc_round = observe_health},
+    {"token", tokens_round, 0, 2, true},
+    {"stranger", stranger_round, 1, 2, true},
 };
 
 const char *token_for_all;
@@ -54,9 +59,14 @@ void client_pause(void)
 static void *run_client(void *context)
 {
     const struct kind *kind = context;
-    struct client *client = client_new(kind->name);
+    struct client *client = client_new(kind->name), *duplex = client_new(kind->name);
+    duplex->grpc_percent = 100;
+    duplex->keeps_sending = true;
     for (client->grpc_percent = plan.grpc_percent; !is_stopping; client_pause())
-        kind->round(client);
+        if (kind->grpc_round && plan.grpc_percent && one_in(4))
+            kind->grpc_round(duplex);
+        else
+            kind->round(client);
     return NULL;
 }
 
@@ -163,10 +173,13 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     note_sending(client);
     trace(client->name, "-> n%u %s%.200s", client->node->number, is_grpc ? "gRPC " : "", text);
     if (is_grpc)
-        grpc_begin(http, client->node->machine, request,
-                   &(struct grpc_options){.until_us = until_us,
-                                          .has_deadline = !is_stream && one_in(2),
-                                          .is_calm = must_serve(client->node, now_us)});
+        grpc_begin(
+            http, client->node->machine, request,
+            &(struct grpc_options){
+                .until_us = until_us,
+                .has_deadline = one_in(2) && (!is_stream || (client->keeps_sending && !is_patient)),
+                .keeps_sending = is_stream && client->keeps_sending,
+                .is_calm = must_serve(client->node, now_us)});
     else
         http_begin(http, client->node->machine,
                    client->is_admin ? "admin"
@@ -231,6 +244,13 @@ void client_note_revision(const struct client *client, uint64_t revision)
 char *body_of(const struct client *client)
 {
     return (char *)client->http.body.bytes;
+}
+
+cJSON *client_take_line(struct client *client)
+{
+    trace(client->name, "<- %.300s", body_of(client));
+    client->http.body.length = 0;
+    return cJSON_Parse(body_of(client));
 }
 
 uint64_t number_of(const cJSON *object, const char *name)

@@ -19,8 +19,9 @@ struct client {
     struct node *pinned;  /* gets all requests; NULL: any node */
     uint64_t patience_us; /* for the next request only */
     unsigned
-        grpc_percent; /* of its requests to /v3/; these may be cancelled until the faults end */
-    /* The last request, and what was true when it was sent: */
+        grpc_percent;   /* of its requests to /v3/; these may be cancelled until the faults end */
+    bool keeps_sending; /* grpc_send follows ask_stream; its patience may become a deadline */
+                        /* The last request, and what was true when it was sent: */
     struct node *node;
     uint64_t sent_us, sent_revision, shown_revision;
     unsigned epoch;
@@ -58,6 +59,8 @@ bool client_sees_new_epoch(const struct client *client);
 void client_note_revision(const struct client *client, uint64_t revision);
 
 char *body_of(const struct client *client);
+/* Empties the body, which has the message of a gRPC stream that http_continue has added. NULL: there is none. */
+cJSON *client_take_line(struct client *client);
 /* etcd writes numbers as strings, and omits 0. */
 uint64_t number_of(const cJSON *object, const char *name);
 uint64_t etcd_revision_of(const cJSON *response);
@@ -105,6 +108,7 @@ int lease_revoke(struct client *client, struct lease *lease);
 /* locks.c, observer.c, tokens.c, watches.c */
 void locks_round(struct client *client);
 void observer_round(struct client *client);
+void observe_health(struct client *client);
 /* Asks for the status of a node, and checks it against all earlier ones. */
 bool observe_status(struct client *client);
 /* Writes the key "probe". Returns its value, or NULL if that was not acknowledged. */
@@ -112,3 +116,7 @@ const char *write_probe(struct client *client, bool is_etcd);
 void tokens_round(struct client *client);
 void stranger_round(struct client *client);
 void watches_round(struct client *client);
+
+/* keep_alives.c, watch_streams.c */
+void keep_alives_round(struct client *client);
+void watch_streams_round(struct client *client);

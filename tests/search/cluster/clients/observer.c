@@ -71,3 +71,17 @@ void observer_round(struct client *client)
     while (!write_probe(client, is_etcd) && is_ready(client, is_etcd))
         REQUIRE(++failures < 2, "n%u cannot serve, but stays ready", client->node->number);
 }
+
+/* gRPC's health service, as a call or as a stream. */
+void observe_health(struct client *client)
+{
+    bool is_stream = one_in(2);
+    bool has_response = is_stream
+                            ? ask_stream(client, "200", "POST /v3/health/watch\n\n{}") == 200 &&
+                                  http_continue(&client->http, now_us + PATIENCE_US)
+                            : ask(client, "200", "POST /v3/health/check\n\n{}") == 200;
+    REQUIRE(!must_serve(client->node, client->sent_us) ||
+                (has_response && strstr(body_of(client), "\"SERVING\"")),
+            "n%u has a healthy quorum, but reports %s", client->node->number, body_of(client));
+    http_close(&client->http);
+}

@@ -1,32 +1,20 @@
 /* A watch must deliver the ledger's changes once and in order, through any number of nodes (invariants 15 to 19). */
-#include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/clients/watches.h"
+
 #include "tests/search/cluster/ledger.h"
-#include "tests/search/cluster/plan.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define LAG_US_MAX (SECOND + plan.election_us) /* on a node that must serve */
 /* A node with a slow disk serves the clients that return. A change waits for the sync before its own, too. */
 #define SICK_LAG_US_MAX(node)                                                                      \
     (4 * SECOND + 2 * plan.election_us + 2 * (node)->machine->disk.sync_us)
 
-static const struct range {
-    const char *prefix, *etcd_fields;
-} ranges[] = {
+static const struct range ranges[] = {
     {"", "\"key\":\"AA==\",\"range_end\":\"AA==\""},
     {"r/", "\"key\":\"ci8=\",\"range_end\":\"cjA=\""},
     {"r/1", "\"key\":\"ci8x\""},
-};
-
-struct watcher {
-    struct client *client;
-    const struct range *range;
-    bool is_etcd, has_start, is_gone;
-    uint64_t revision; /* all changes up to it have arrived */
-    size_t position;   /* in the ledger, of the first change that has not */
-    char id[32];       /* the last one of the HTTP API */
 };
 
 static const struct version *next_change(struct watcher *watch)
@@ -34,12 +22,13 @@ static const struct version *next_change(struct watcher *watch)
     const char *prefix = watch->range->prefix;
     const struct version *version;
     while ((version = ledger_get(watch->position)) &&
-           strncmp(version->key, prefix, strlen(prefix)) != 0)
+           (strncmp(version->key, prefix, strlen(prefix)) != 0 ||
+            (version->kind == WATCH_PUT ? watch->skips_puts : watch->skips_deletes)))
         watch->position++;
     return version;
 }
 
-static void start_after(struct watcher *watch, uint64_t revision)
+void watcher_start_after(struct watcher *watch, uint64_t revision)
 {
     watch->has_start = true;
     watch->revision = revision;
@@ -53,7 +42,7 @@ static void on_progress(struct watcher *watch, uint64_t revision)
     if (!watch->has_start) {
         REQUIRE(revision >= client->shown_revision || client_sees_new_epoch(client),
                 "%s starts at %lu, before %lu", client->name, revision, client->shown_revision);
-        start_after(watch, revision);
+        watcher_start_after(watch, revision);
     }
     const struct version *next = next_change(watch);
     REQUIRE(revision >= watch->revision, "%s goes back to %lu", client->name, revision);
@@ -101,11 +90,10 @@ static void take_server_sent_event(struct watcher *watch, const char *text)
     cJSON_Delete(change);
 }
 
-/* A response has whole revisions. */
-static void take_etcd_response(struct watcher *watch, const char *text)
+/* A response has whole revisions, unless it is a fragment. */
+void watcher_take_response(struct watcher *watch, const cJSON *response)
 {
-    cJSON *line = cJSON_Parse(text);
-    const cJSON *response = json_get(line, "result"), *event;
+    const cJSON *event;
     uint64_t revision = 0;
     cJSON_ArrayForEach(event, json_get(response, "events"))
     {
@@ -116,9 +104,15 @@ static void take_etcd_response(struct watcher *watch, const char *text)
     }
     if (json_get(response, "compact_revision"))
         on_gone(watch);
-    else if (response && !json_get(response, "canceled") &&
+    else if (response && !json_get(response, "canceled") && !json_get(response, "fragment") &&
              (!json_get(response, "created") || !watch->has_start))
         on_progress(watch, revision ? revision : etcd_revision_of(response));
+}
+
+static void take_etcd_response(struct watcher *watch, const char *text)
+{
+    cJSON *line = cJSON_Parse(text);
+    watcher_take_response(watch, json_get(line, "result"));
     cJSON_Delete(line);
 }
 
@@ -149,16 +143,16 @@ static int open_stream(struct watcher *watch)
 }
 
 /* Even the broken node must deliver the changes or end the watch, unless its front end does not run. */
-static void check_lag(struct watcher *watch)
+void watcher_check_lag(struct watcher *watch, uint64_t asked_us)
 {
     const struct client *client = watch->client;
     const struct stream *server = client->http.stream->peer;
     const struct version *next = watch->has_start ? next_change(watch) : NULL;
     if (!next || server->is_closed || server->owner->is_frozen)
         return;
-    uint64_t since_us = MAX(MAX(next->applied_us, client->sent_us), calm_since_us());
+    uint64_t since_us = MAX(MAX(next->applied_us, asked_us), calm_since_us());
     REQUIRE(now_us < since_us || now_us - since_us < (must_serve(client->node, since_us)
-                                                          ? LAG_US_MAX
+                                                          ? WATCH_LAG_US_MAX
                                                           : SICK_LAG_US_MAX(client->node)),
             "%s stalls at n%u before revision %lu", client->name, client->node->number,
             next->revision);
@@ -177,15 +171,21 @@ static void follow_stream(struct watcher *watch, uint64_t until_us)
                     client->node->number, client->name);
             return;
         }
-        check_lag(watch);
+        watcher_check_lag(watch, client->sent_us);
     }
+}
+
+struct watcher watcher_new(struct client *client, bool is_etcd)
+{
+    struct watcher watch = {client, &ranges[random_below(COUNT(ranges))], is_etcd};
+    if (one_in(2))
+        watcher_start_after(&watch, ledger_revision() - random_scale(1, ledger_revision()));
+    return watch;
 }
 
 void watches_round(struct client *client)
 {
-    struct watcher watch = {client, &ranges[random_below(COUNT(ranges))], one_in(2)};
-    if (one_in(2))
-        start_after(&watch, ledger_revision() - random_scale(1, ledger_revision()));
+    struct watcher watch = watcher_new(client, one_in(2));
     do {
         int result = open_stream(&watch);
         if (result == 410)

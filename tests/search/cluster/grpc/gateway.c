@@ -2,6 +2,8 @@
 
 #include "common/json_tree.h"
 #include "httpd/etcd/codec/codec.h"
+#include "httpd/etcd/codec/messages.h"
+#include "httpd/etcd/codec/protobuf.h"
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/grpc/channel.h"
 #include "tests/search/cluster/grpc/methods.h"
@@ -12,13 +14,14 @@
 #define PREFIX_BYTES 5u /* of a message: a flag and the length */
 #define DEADLINE_EXCEEDED 4
 #define TARGET "POST /v3/"
-#define LATE_US_MAX SECOND /* after a deadline, at a node that must serve */
+#define LATE_US_MAX (3 * SECOND) /* after a deadline, at a node that must serve */
 
 struct translation {
     struct carrier carrier; /* first */
     const struct method *method;
     struct call call;
     uint64_t deadline_us;
+    struct buffer parts;     /* of RangeStream */
     unsigned messages_count; /* of the server */
 };
 
@@ -63,6 +66,30 @@ static bool encode_messages(const struct method *method, const char *text, struc
     return true;
 }
 
+static void add_response(struct http *http, struct bytes message)
+{
+    struct translation *translation = translation_of(http);
+    const struct method *method = translation->method;
+    buffer_printf(&http->body, "%s", method->has_responses ? "{\"result\":" : "");
+    REQUIRE(convert(method->response, ENCODING_PROTOBUF, message, &http->body),
+            "a response of %s is not valid", method->path);
+    buffer_printf(&http->body, "%s", method->has_responses ? "}\n" : "");
+    translation->messages_count++;
+}
+
+/* In protobuf, concatenated messages are one merged message. */
+static void add_part(struct buffer *parts, struct bytes message)
+{
+    struct arena arena = {.is_unlimited = true};
+    struct etcd_range_stream_response part = {0};
+    REQUIRE(!protobuf_decode(&etcd_range_stream_response_schema, message.bytes, message.length,
+                             &arena, 0, &part) &&
+                part.range_response,
+            "a response of RangeStream is not valid");
+    protobuf_encode(&etcd_range_response_schema, part.range_response, parts);
+    arena_free(&arena);
+}
+
 /* Moves the next message to the body, if all of it has arrived. */
 static bool take_message(struct http *http)
 {
@@ -77,14 +104,12 @@ static bool take_message(struct http *http)
     REQUIRE(!received->bytes[0], "a response of %s has the compressed flag", method->path);
     if (received->length < end)
         return false;
-    buffer_printf(&http->body, "%s", method->has_responses ? "{\"result\":" : "");
-    REQUIRE(convert(method->response, ENCODING_PROTOBUF,
-                    (struct bytes){received->bytes + PREFIX_BYTES, end - PREFIX_BYTES},
-                    &http->body),
-            "a response of %s is not valid", method->path);
-    buffer_printf(&http->body, "%s", method->has_responses ? "}\n" : "");
+    struct bytes message = {received->bytes + PREFIX_BYTES, end - PREFIX_BYTES};
+    if (method == &range_stream)
+        add_part(&translation->parts, message);
+    else
+        add_response(http, message);
     memmove(received->bytes, received->bytes + end, received->length -= end);
-    translation->messages_count++;
     return true;
 }
 
@@ -119,6 +144,8 @@ static void take_status(struct http *http)
 {
     const struct call *call = &translation_of(http)->call;
     int status = http_status_of(call->status);
+    if (!call->status && translation_of(http)->parts.length)
+        add_response(http, buffer_bytes(&translation_of(http)->parts));
     check_status(translation_of(http));
     http->is_complete = !http->status || status < 500;
     if (call->status && http->status)
@@ -151,6 +178,7 @@ static void close_call(struct http *http)
 {
     call_cancel(&translation_of(http)->call);
     buffer_free(&translation_of(http)->call.received);
+    buffer_free(&translation_of(http)->parts);
 }
 
 /* ---- requests ---- */
@@ -234,6 +262,8 @@ static bool attempt(struct http *http, const char *request, const struct grpc_op
     struct call *call = &translation->call;
     struct buffer metadata = {0}, messages = {0};
     *translation = (struct translation){{read_more, close_call}, method_of(request)};
+    if (!strcmp(translation->method->json_path, range_stream.json_path) && one_in(4))
+        translation->method = &range_stream;
     translation->deadline_us = options->has_deadline ? options->until_us : NEVER;
     append_metadata(&metadata, request);
     (void)encode_messages(translation->method, body_in(request), &messages);

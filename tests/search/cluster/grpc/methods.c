@@ -59,7 +59,12 @@ static const struct method methods[] = {
     ELECTION("leader", "Leader", leader_request, leader, false),
     ELECTION("resign", "Resign", resign_request, header, false),
     ELECTION("observe", "Observe", leader_request, leader, true),
+    /* The JSON gateway lacks these paths. */
+    ROW("health/check", "/grpc.health.v1.Health/Check", health_request, health, false),
+    ROW("health/watch", "/grpc.health.v1.Health/Watch", health_request, health, true),
 };
+
+const struct method range_stream = UNARY("kv/range", "KV/RangeStream", range_request, range);
 
 const struct method *method_find(const char *target)
 {

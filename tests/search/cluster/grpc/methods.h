@@ -10,5 +10,8 @@ struct method {
     bool has_responses; /* the server sends a stream of messages */
 };
 
+/* It can replace Range. Its responses wrap the parts of one RangeResponse. */
+extern const struct method range_stream;
+
 /* `target` ends with a line. NULL: there is no such method. */
 const struct method *method_find(const char *target);
