@@ -5,6 +5,7 @@ import re
 import sys
 
 from search.cluster.durability_mutants import DURABILITY_MUTANTS
+from search.cluster.grpc_mutants import GRPC_MUTANTS
 from search.cluster.lease_mutants import LEASE_MUTANTS
 from search.cluster.misses import MISSES
 from search.cluster.reverted_fixes import REVERTED
@@ -21,7 +22,7 @@ def replaced_texts():
         yield from ((name, raft.mutated_files(ROOT), text) for text, _ in patches)
     for file, mutants in watch.MUTANTS.items():
         yield from ((name, [f"httpd/{file}"], text) for name, text, _ in mutants)
-    for name, *_, patches in *REVERTED, *LEASE_MUTANTS, *DURABILITY_MUTANTS, *MISSES, *STATE_MUTANTS:
+    for name, *_, patches in *REVERTED, *LEASE_MUTANTS, *DURABILITY_MUTANTS, *GRPC_MUTANTS, *MISSES, *STATE_MUTANTS:
         yield from ((name, [file], text) for file, text, _ in patches)
 
 

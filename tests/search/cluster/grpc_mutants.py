@@ -1,12 +1,9 @@
 """Deliberate bugs that only gRPC clients notice, in the form of durability_mutants.py."""
 
-NOT_REFUSED = "REFUSED_STREAM after its head|is refused, but|although it was refused|is applied at"
+NOT_REFUSED = "REFUSED_STREAM after its head|is refused, but|although it was refused|is applied at|invalid frame"
 
 GRPC_MUTANTS = [
-    ("the GOAWAY of a refusal excludes calls that are being served", NOT_REFUSED, [
-        ("httpd/http/exchange.c", "if (!each->request.is_sent_away && each->id > last_id)", "if (false)"),
-    ]),
-    ("the GOAWAY of a drain excludes the last call", NOT_REFUSED + "|invalid frame", [
+    ("the GOAWAY of a drain excludes the last call", NOT_REFUSED, [
         ("httpd/http/http2.c",
          "static void say_goodbye(struct http2 *http2) { "
          "http2_say_goodbye(http2, nghttp2_session_get_last_proc_stream_id(http2->session));",

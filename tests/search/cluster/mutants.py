@@ -17,6 +17,7 @@ import subprocess
 import sys
 
 from durability_mutants import DURABILITY_MUTANTS
+from grpc_mutants import GRPC_MUTANTS
 from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
 from misses import MISSES
 from reverted_fixes import REVERTED
@@ -114,6 +115,7 @@ def main():
     mutants = [(name, search(expected), patches) for name, _, expected, patches in REVERTED]
     mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
+    mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in GRPC_MUTANTS]
     mutants += [(name, functools.partial(failure_of_test, *test), patches)
                 for name, _, *test, patches in MISSES + STATE_MUTANTS]
     mutants = [mutant for mutant in mutants if any(part in mutant[0] for part in options.names)]
