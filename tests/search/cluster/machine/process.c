@@ -70,8 +70,19 @@ static int remove_one(const char *path, const struct stat *status, int kind, str
     return remove(path);
 }
 
+/* In a build for coverage.py, this writes the counters of the module. */
+static void unload(struct process *process)
+{
+    if (process->library)
+        (void)dlclose(process->library);
+}
+
+/* After a failure, the code of a daemon may be on the stack. */
 void machines_exit(int code)
 {
+    for (unsigned i = 0; !code && i < NODES_MAX; i++)
+        FOR_EACH_PROCESS (process, &machines[i])
+            unload(process);
     (void)nftw(run_folder, remove_one, 8, FTW_DEPTH | FTW_PHYS);
     _exit(code);
 }
@@ -219,8 +230,7 @@ static void *run_main(void *context)
 
 void process_start(struct process *process)
 {
-    if (process->library)
-        (void)dlclose(process->library);
+    unload(process);
     process->library = dlopen(process->path, RTLD_NOW);
     REQUIRE(process->library, "%s", dlerror());
     *(const struct file_layer **)dlsym(process->library, "file_layer") = &disk_layer;
