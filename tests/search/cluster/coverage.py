@@ -24,7 +24,7 @@ Function = tuple[str, str]  # its file and its name
 
 def run_seeds(build: pathlib.Path, seeds: int) -> int:
     if not (build / "build.ninja").exists():
-        subprocess.run(["meson", "setup", "-Db_coverage=true", "-Doptimization=1", "-Ddebug=false", build, ROOT], check=True)
+        subprocess.run(["meson", "setup", "-Db_coverage=true", "-Doptimization=1", build, ROOT], check=True)
     subprocess.run(["ninja", "--quiet", "-C", build, TARGET], check=True)
     for counters in build.rglob("*.gcda"):
         counters.unlink()

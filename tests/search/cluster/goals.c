@@ -50,6 +50,10 @@ static struct {
     {"a range delete of several keys"},
     {"a scan of several chunks"},
     {"a watch that ends with its token"},
+    {"a read from the view of a transaction"},
+    {"a snapshot for etcd"},
+    {"a campaign that is won"},
+    {"a user without a permission"},
 };
 _Static_assert(COUNT(goals) <= 64, "each has a bit");
 

@@ -50,7 +50,8 @@ static void apply_write(struct version *version)
     REQUIRE(number < writes_count && !strcmp(writes[number].value, version->value),
             "%s gets a value that no client has written", version->key);
     struct write *write = &writes[number];
-    const struct version *before = ledger_at(version->key, ANY_REVISION);
+    const struct version *before = version->before;
+    write->applied = write->may_repeat ? 0 : write->applied;
     REQUIRE(!write->is_refused, "%.12s is applied although it was refused", write->value);
     REQUIRE(write->applied < write->keys &&
                 (!write->applied || write->revision == version->revision),
@@ -68,7 +69,7 @@ void ledger_allow_deletion(const char *key, int count)
     static struct {
         const char *key;
         int count;
-    } allowed[64];
+    } allowed[128];
     unsigned i = 0;
     while (allowed[i].key && strcmp(allowed[i].key, key) != 0)
         REQUIRE(++i < COUNT(allowed), "too many keys are deleted");
@@ -94,7 +95,7 @@ static uint64_t live_bytes_of(const struct version *version)
 /* The history keeps the replaced value, a large one in whole pages. */
 static void add_sizes(struct version *version, const struct version *last)
 {
-    uint64_t old_bytes = live_bytes_of(ledger_at(version->key, ANY_REVISION));
+    uint64_t old_bytes = live_bytes_of(version->before);
     bool is_large = old_bytes + CHANGE_BYTES > CHANGE_BLOCK_BYTES_MAX;
     has_large_values |= is_large;
     version->live_bytes = last->live_bytes + live_bytes_of(version) - old_bytes;
@@ -135,8 +136,19 @@ static char *text_of(struct bytes bytes)
     return strndup(bytes.length ? (const char *)bytes.bytes : "", bytes.length);
 }
 
+static void add_lineage(struct version *version)
+{
+    const struct version *before = version->before = ledger_at(version->key, ANY_REVISION);
+    if (before->revision)
+        versions[before - versions].replaced = versions_count;
+    if (version->kind != WATCH_PUT)
+        return;
+    version->created = before->count ? before->created : version->revision;
+    version->count = before->count + 1;
+}
+
 void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, struct bytes key,
-                 struct bytes value)
+                 struct bytes value, uint64_t lease)
 {
     size_t position = ledger_after(revision - 1) + ordinal;
     struct version *version = &versions[position];
@@ -147,7 +159,9 @@ void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, stru
         return;
     }
     REQUIRE(position < CHANGES_MAX, "too many changes");
-    *version = (struct version){revision, now_us, kind, text_of(key), text_of(value)};
+    *version =
+        (struct version){revision, now_us, kind, text_of(key), text_of(value), .lease = lease};
+    add_lineage(version);
     version->proposed_us = position ? version[-1].proposed_us : 0;
     trace(running_process()->name, "applies %lu: %s = %.12s", revision, version->key,
           kind == WATCH_PUT ? version->value : "(absent)");
@@ -189,6 +203,27 @@ const struct version *ledger_at(const char *key, uint64_t revision)
         if (!strcmp(versions[position].key, key))
             return &versions[position];
     return &never_written;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp((*(const struct version *const *)a)->key,
+                  (*(const struct version *const *)b)->key);
+}
+
+struct records ledger_list(struct key_span span, size_t position)
+{
+    static const struct version *found[CHANGES_MAX];
+    struct records records = {found};
+    for (const struct version *each = versions; each < versions + position; each++) {
+        if (each->kind != WATCH_PUT || (each->replaced && each->replaced < position))
+            continue;
+        int order = strcmp(each->key, span.start);
+        if (span.end ? order >= 0 && strcmp(each->key, span.end) < 0 : !order)
+            found[records.count++] = each;
+    }
+    qsort(found, records.count, sizeof(void *), compare_keys);
+    return records;
 }
 
 void ledger_check_read(const char *key, const char *value, uint64_t key_revision, uint64_t first,

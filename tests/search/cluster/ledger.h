@@ -17,6 +17,7 @@ struct write {
     uint64_t created_us;
     uint64_t expected; /* the revision that a compare-and-swap requires; 0: the key is absent */
     bool is_refused;   /* the client was told that it will never be applied */
+    bool may_repeat;   /* it may be applied at several revisions */
     uint64_t revision; /* 0: it is not applied yet */
     unsigned applied;  /* keys */
 };
@@ -28,6 +29,20 @@ struct version {
     uint64_t proposed_us;   /* the leader has dated it no earlier */
     uint64_t live_bytes;    /* of all keys and values after it */
     uint64_t history_bytes; /* at most, of all changes up to it */
+    uint64_t lease;
+    uint64_t created, count;      /* etcd's create revision and version; 0 for a deletion */
+    const struct version *before; /* of the same key */
+    size_t replaced;              /* the position of the key's next change; 0: there is none */
+};
+
+/* The keys from `start` to before `end`. Without an end, it is one key. */
+struct key_span {
+    const char *start, *end;
+};
+
+struct records {
+    const struct version **at;
+    size_t count;
 };
 
 struct write *write_new(unsigned keys);
@@ -39,7 +54,7 @@ void write_refuse(struct write *write);
 void ledger_allow_deletion(const char *key, int count);
 
 void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, struct bytes key,
-                 struct bytes value);
+                 struct bytes value, uint64_t lease);
 /* Each write must be applied to all its keys, or to none. */
 void ledger_check_writes(void);
 
@@ -57,6 +72,9 @@ size_t ledger_after(uint64_t revision);
 const struct version *ledger_get(size_t position);
 /* The last change of the key up to the revision. Without any, it is a deletion at revision 0. */
 const struct version *ledger_at(const char *key, uint64_t revision);
+/* The keys that existed before the change at this position, in their order. The caller may change the result,
+ * which is valid until the next call. */
+struct records ledger_list(struct key_span span, size_t position);
 /* The key must have had this value at some revision from `first` to `last`. NULL: it was absent. */
 void ledger_check_read(const char *key, const char *value, uint64_t key_revision, uint64_t first,
                        uint64_t last);

@@ -18,7 +18,7 @@ replaced = [
 # Those that the witness in each daemon sees:
 witnessed = {
   'storaged': ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk', 'quota_update',
-    'storaged_on_install_ended'],
+    'result_views_claim', 'storaged_on_install_ended'],
   'raftd': ['raftd_flush'],
   'httpd': ['outage_at_turn_end'],
   'etcdd': ['outage_at_turn_end'],
@@ -41,7 +41,8 @@ foreach name, more : {
     'raftd/disk/log_write.c', 'raftd/disk/writer.c', 'raftd/replication/feed.c', 'raftd/replication/replicate.c',
     'tests/search/cluster/witness_raftd.c'],
   'httpd': ['httpd/backend/reads/changes.c', 'tests/search/cluster/witness_front.c'],
-  'etcdd': ['httpd/backend/reads/changes.c', 'tests/search/cluster/witness_front.c'],
+  'etcdd': ['httpd/etcd/rpc/fetch.c', 'httpd/etcd/rpc/window.c', 'httpd/etcd/txn/evaluation.c',
+    'httpd/backend/reads/changes.c', 'tests/search/cluster/witness_front.c'],
 }
   main = {'etcdd': 'httpd/etcd/main.c'}.get(name, name / 'main.c')
   sources = []
@@ -58,8 +59,10 @@ sim_cluster = executable('conure-sim-cluster', 'damage.c', 'degraded.c', 'disk_d
   'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c', 'verification.c',
   'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c',
+  'clients/backups.c', 'clients/elections.c', 'clients/lists.c', 'clients/maintenance.c', 'clients/members.c',
+  'clients/ranges.c', 'clients/transactions.c', 'clients/users.c',
   'clients/keep_alives.c', 'clients/watch_streams.c', 'grpc/channel.c', 'grpc/gateway.c', 'grpc/methods.c',
-  link_with: machine_lib, link_depends: modules, dependencies: [proto_dep, cjson, etcd_codec_dep, nghttp2],
+  link_with: machine_lib, link_depends: modules, dependencies: [storaged_dep, cjson, etcd_codec_dep, nghttp2],
   export_dynamic: true, kwargs: simulated)
 
 foreach first : ['1', '31']

@@ -80,6 +80,11 @@ void operator_set_up(void)
             "no first write");
     for (uint64_t i = one_in(2) ? random_below(100) : 0; i; i--)
         (void)ask(client, "200", "PUT /kv/old/%lu\n\n%s", i, write_new(1)->value);
+    struct client *etcdctl = client_new("operator");
+    if (plan.counts_versions)
+        REQUIRE(write_probe(etcdctl, true), "no first write of etcd");
+    if (!plan.has_members_file && one_in(6))
+        members_try_learner(etcdctl);
     if (!plan.has_tokens)
         return;
     REQUIRE(
@@ -90,18 +95,27 @@ void operator_set_up(void)
     token_for_all = memory_copy_string(json_get_text(client->json, "token"));
     for (; client->pinned < nodes + plan.nodes; client->pinned++) /* each has then applied it */
         REQUIRE(ask(client, "200", "GET /kv/secret") == 200, "no first read");
+    etcdctl->token = token_for_all;
+    if (plan.has_users)
+        users_enable(etcdctl);
 }
 
 void operator_remove(struct node *node)
 {
-    (void)ask(operator_at(random_node()), "200 409", "POST /remove\n\n{\"ID\":\"n%u\"}",
-              node->number);
+    if (one_in(2))
+        members_remove(node);
+    else
+        (void)ask(operator_at(random_node()), "200 409", "POST /remove\n\n{\"ID\":\"n%u\"}",
+                  node->number);
 }
 
 void operator_transfer(const struct node *node)
 {
-    (void)ask(operator_at(random_node()), "200 404 409", "POST /transfer\n\n{\"ID\":\"n%u\"}",
-              node->number);
+    if (one_in(3))
+        members_transfer(node);
+    else
+        (void)ask(operator_at(random_node()), "200 404 409", "POST /transfer\n\n{\"ID\":\"n%u\"}",
+                  node->number);
 }
 
 /* The observer's check compares the hashes of nodes at the same index. */

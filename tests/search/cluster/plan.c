@@ -24,6 +24,8 @@ void plan_choose(uint64_t seed)
     plan.further_fronts = one_in(2) ? 0 : PROCESSES_MAX - DAEMONS;
     plan.has_key = !one_in(3);
     plan.has_tokens = plan.has_key && !one_in(4); /* without the key, no node could join */
+    plan.has_users = plan.has_tokens && one_in(2);
+    plan.counts_versions = !one_in(4);
     plan.has_members_file = plan.nodes > SEEDS_COUNT && one_in(2);
     plan.redirects = !plan.has_tokens && one_in(2);
     plan.election_us = one_in(2) ? SECOND : random_scale(400, 3000) * MS;
@@ -47,6 +49,8 @@ void plan_choose(uint64_t seed)
     small_limits.recent_changes = 8u << random_below(10);
     small_limits.watch_cache_chunks = (unsigned)random_scale(2, 256);
     small_limits.scan_chunk_records = (unsigned)random_scale(2, 64);
+    small_limits.txn_read_bytes = (unsigned)random_scale(256, LIMIT_TXN_READ_BYTES_MAX);
+    small_limits.range_kept_bytes = (unsigned)random_scale(256, 64 << 10);
     small_limits.memtable_from_bytes =
         one_in(3) ? UINT32_MAX : (unsigned)random_scale(1024, 256 << 10);
     small_limits.spare_pages = (unsigned)random_scale(2, 64);

@@ -11,6 +11,8 @@ extern struct plan {
     unsigned nodes;
     unsigned further_fronts; /* at most on each node, besides one httpd and one etcdd */
     bool has_key, has_tokens, has_members_file, redirects, needs_all_seeds;
+    bool has_users;       /* etcd's auth is enabled, too */
+    bool counts_versions; /* etcd writes before the clients do, so each key's lineage is known */
     uint64_t quota_bytes; /* 0: none */
     uint64_t election_us;
     uint64_t history_bytes, history_age_us; /* 0: the default */

@@ -8,6 +8,7 @@ extern struct small_limits {
     unsigned batch_records, log_kept_entries, log_kept_bytes, log_memory_bytes;
     unsigned snapshot_chunk_bytes, recent_changes, watch_cache_chunks;
     unsigned scan_chunk_records, memtable_from_bytes, spare_pages, grow_pages;
+    unsigned txn_read_bytes, range_kept_bytes;
 } small_limits;
 
 #if defined(SMALL_RAFTD)
@@ -46,4 +47,12 @@ extern struct small_limits {
 #include "httpd/http/limits.h"
 #undef HTTPD_WATCH_CACHE_CHUNKS_MAX
 #define HTTPD_WATCH_CACHE_CHUNKS_MAX small_limits.watch_cache_chunks
+#undef LIMIT_TXN_READ_BYTES_MAX
+#define LIMIT_TXN_READ_BYTES_MAX small_limits.txn_read_bytes
+#undef ETCD_RANGE_KEPT_BYTES_SOFT
+#define ETCD_RANGE_KEPT_BYTES_SOFT small_limits.range_kept_bytes
+#undef HTTPD_RESPONSE_SMALL_BYTES
+#define HTTPD_RESPONSE_SMALL_BYTES 256u
+#undef ETCD_SORT_WINDOW_BYTES
+#define ETCD_SORT_WINDOW_BYTES (8u << 10) /* the queue of a lock must fit */
 #endif

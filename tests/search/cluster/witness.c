@@ -5,6 +5,7 @@
 #include "storaged/parts.h"
 #include "storaged/serve/scan/scan.h"
 #include "storaged/store/live_size.h"
+#include "storaged/store/result_views.h"
 #include "storaged/store/verify.h"
 #include "storaged/tree/compact.h"
 #include "storaged/tree/memtable.h"
@@ -18,7 +19,7 @@ WRAP(void, history_add, struct history *history, const struct change *change, st
     static unsigned ordinal;
     ordinal = change->revision == revision ? ordinal + 1 : 0;
     revision = change->revision;
-    ledger_note(revision, ordinal, change->kind, change->key, value);
+    ledger_note(revision, ordinal, change->kind, change->key, value, change->lease);
     __real_history_add(history, change, value);
 }
 
@@ -58,6 +59,15 @@ WRAP(int, scan_walk, struct scan *scan, scan_take_fn *take, struct buffer *chunk
     if (scan->keys)
         goal_reach("a scan of several chunks");
     return __real_scan_walk(scan, take, chunk);
+}
+
+WRAP(struct view *, result_views_claim, struct result_views *views, const struct scan_entry *entry,
+     uint64_t scan, uint64_t deadline_ms)
+{
+    struct view *view = __real_result_views_claim(views, entry, scan, deadline_ms);
+    if (view)
+        goal_reach("a read from the view of a transaction");
+    return view;
 }
 
 /* Returns false at a page that cannot be read. */

@@ -14,24 +14,28 @@
 static const struct kind {
     const char *name;
     void (*round)(struct client *client);
-    unsigned least, most; /* clients of this kind */
-    bool needs_tokens;
+    unsigned least, most;                      /* clients of this kind */
+    const bool *needs;                         /* a part of the plan; NULL: none */
     void (*grpc_round)(struct client *client); /* sometimes replaces `round` */
 } kinds[] = {
-    {"keys", keys_round, 1, 5},
+    {"keys", keys_round, 1, 4},
     {"watch", watches_round, 0, 3, .grpc_round = watch_streams_round},
     {"lease", leases_round, 0, 8, .grpc_round = keep_alives_round},
     {"long", long_lease_round, 0, 2},
     {"lock", locks_round, 0, 3},
     {"observer", observer_round, 1, 1, .grpc_round = observe_health},
-    {"token", tokens_round, 0, 2, true},
-    {"stranger", stranger_round, 1, 2, true},
+    {"token", tokens_round, 0, 2, &plan.has_tokens},
+    {"stranger", stranger_round, 1, 2, &plan.has_tokens},
+    {"txn", transactions_round, 0, 2, &plan.counts_versions},
+    {"election", elections_round, 0, 2, &plan.counts_versions},
+    {"user", users_round, 1, 1, &plan.has_users},
+    {"maintenance", maintenance_round, 0, 1},
 };
 
 const char *token_for_all;
 uint64_t clients_pause_until_us;
 unsigned requests_count;
-static struct task *tasks[32];
+static struct task *tasks[48];
 static unsigned tasks_count;
 static bool is_stopping;
 static const struct node *broken_node;
@@ -75,7 +79,7 @@ void clients_start(void)
     task_start(NULL, leases_note_hangs, NULL);
     for (const struct kind *kind = kinds; kind < kinds + COUNT(kinds); kind++)
         for (uint64_t i = kind->least + random_below(kind->most - kind->least + 1); i; i--)
-            if (plan.has_tokens || !kind->needs_tokens)
+            if (!kind->needs || *kind->needs)
                 tasks[tasks_count++] = task_start(NULL, run_client, (void *)kind);
 }
 
@@ -158,7 +162,8 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     char *text, *request;
     REQUIRE(vasprintf(&text, format, values) > 0, "no memory");
     int line = (int)strcspn(text, "\n");
-    bool is_etcd = !strncmp(text, "POST /v3/", 9) || !strncmp(text, "GET /health", 11);
+    bool is_etcd = client->uses_etcd_port || !strncmp(text, "POST /v3/", 9) ||
+                   !strncmp(text, "GET /health", 11);
     bool is_grpc = random_below(100) < client->grpc_percent && grpc_can_send(text);
     if (is_grpc && are_clients_unruly && !client->patience_us && one_in(12))
         client->patience_us = random_scale(100, 100 * MS);
@@ -226,6 +231,11 @@ int ask_stream(struct client *client, const char *expected, const char *format, 
     return result;
 }
 
+void client_may_leave_early(struct client *client)
+{
+    client->patience_us = one_in(8) ? random_scale(500, 4 * MS) : 0;
+}
+
 bool client_sees_new_epoch(const struct client *client)
 {
     return client->epoch != client->node->epoch;
@@ -251,6 +261,18 @@ cJSON *client_take_line(struct client *client)
     trace(client->name, "<- %.300s", body_of(client));
     client->http.body.length = 0;
     return cJSON_Parse(body_of(client));
+}
+
+const cJSON *client_parse_lines(struct client *client)
+{
+    cJSON *line = NULL;
+    cJSON_Delete(client->json);
+    client->json = cJSON_CreateArray();
+    for (const char *at = body_of(client); *at; at += *at == '\n') {
+        line = cJSON_ParseWithLengthOpts(at, strcspn(at, "\n"), &at, false);
+        REQUIRE(cJSON_AddItemToArray(client->json, line), "%s gets an invalid line", client->name);
+    }
+    return line;
 }
 
 uint64_t number_of(const cJSON *object, const char *name)

@@ -16,6 +16,7 @@ struct client {
     char name[16];
     const char *token;    /* NULL: none */
     bool is_admin;        /* it uses the admin socket, and is not owed a success */
+    bool uses_etcd_port;  /* for all requests */
     struct node *pinned;  /* gets all requests; NULL: any node */
     uint64_t patience_us; /* for the next request only */
     unsigned
@@ -54,6 +55,8 @@ int ask(struct client *client, const char *expected, const char *format, ...)
 int ask_stream(struct client *client, const char *expected, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void client_pause(void);
+/* Sometimes it gives up during the next response. */
+void client_may_leave_early(struct client *client);
 bool client_sees_new_epoch(const struct client *client);
 /* The node has shown this revision in its response, so it must not show an older one again. */
 void client_note_revision(const struct client *client, uint64_t revision);
@@ -61,6 +64,8 @@ void client_note_revision(const struct client *client, uint64_t revision);
 char *body_of(const struct client *client);
 /* Empties the body, which has the message of a gRPC stream that http_continue has added. NULL: there is none. */
 cJSON *client_take_line(struct client *client);
+/* Makes `json` the array of the body's lines, and returns the last one. */
+const cJSON *client_parse_lines(struct client *client);
 /* etcd writes numbers as strings, and omits 0. */
 uint64_t number_of(const cJSON *object, const char *name);
 uint64_t etcd_revision_of(const cJSON *response);
@@ -85,6 +90,11 @@ bool range_erase(struct client *client, const struct key_range *range);
 void range_read_with_etcd(struct client *client, const struct key_range *range);
 void keys_round(struct client *client);
 bool keys_list(struct client *client, bool is_stale, uint64_t at_revision /* 0: now */);
+/* The oldest revision that the response may show. */
+uint64_t floor_of(const struct client *client, bool is_stale);
+void check_revision(struct client *client, uint64_t revision, bool is_stale);
+/* Recent ones are more likely. */
+uint64_t earlier_revision(void);
 /* Whether the history may lack the state at this revision, and the changes that follow it. */
 bool may_be_gone(uint64_t revision, bool is_etcd);
 
@@ -104,6 +114,24 @@ bool lease_grant(struct client *client, struct lease *lease);
 /* Both return 200, 404, NOT_DONE or UNKNOWN. */
 int lease_renew(struct client *client, struct lease *lease);
 int lease_revoke(struct client *client, struct lease *lease);
+/* Asks for the time and the keys of an etcd lease that has had no other key, and for all leases. */
+void lease_inspect(struct client *client, const struct lease *lease, const char *key);
+
+/* members.c */
+void members_remove(const struct node *node);
+void members_transfer(const struct node *node);
+/* Adds, changes and removes a member that never starts. All nodes must be healthy. */
+void members_try_learner(struct client *client);
+
+/* backups.c, elections.c, lists.c, maintenance.c, ranges.c, transactions.c, users.c */
+void backups_take(struct client *client);
+void elections_round(struct client *client);
+void lists_read(struct client *client);
+void maintenance_round(struct client *client);
+void ranges_read(struct client *client);
+void transactions_round(struct client *client);
+void users_enable(struct client *client);
+void users_round(struct client *client);
 
 /* locks.c, observer.c, tokens.c, watches.c */
 void locks_round(struct client *client);

@@ -165,15 +165,14 @@ static void erase_all(struct client *client)
 
 /* ---- reads ---- */
 
-/* The oldest revision that the response may show. */
-static uint64_t floor_of(const struct client *client, bool is_stale)
+uint64_t floor_of(const struct client *client, bool is_stale)
 {
     return !is_stale                       ? client->sent_revision
            : client_sees_new_epoch(client) ? 0
                                            : client->shown_revision;
 }
 
-static void check_revision(struct client *client, uint64_t revision, bool is_stale)
+void check_revision(struct client *client, uint64_t revision, bool is_stale)
 {
     REQUIRE(revision >= floor_of(client, is_stale), "a %s read at n%u shows revision %lu after %lu",
             is_stale ? "stale" : "linearizable", client->node->number, revision,
@@ -265,7 +264,7 @@ void range_read_with_etcd(struct client *client, const struct key_range *range)
     REQUIRE(!next, "a range has further keys");
 }
 
-static uint64_t earlier_revision(void)
+uint64_t earlier_revision(void)
 {
     return ledger_revision() - random_scale(1, ledger_revision()) + 1;
 }
@@ -318,27 +317,14 @@ static void compact(struct client *client)
     (void)ask(client, "200 400", "POST /v3/kv/compaction\n\n{\"revision\":%lu}", revision);
 }
 
-/* Unless it says that it is stale, it has the current value of each key, or a later one. */
-static void back_up(struct client *client)
-{
-    if (ask(client, "200", "GET /backup") != 200 || *http_header(&client->http, "X-Conure-Stale: "))
-        return;
-    for (unsigned i = 0; i < COUNT(keys); i++) {
-        const struct version *version = ledger_at(keys[i], ANY_REVISION);
-        REQUIRE(version->kind != WATCH_PUT || version->revision > client->sent_revision ||
-                    memmem(body_of(client), client->http.body.length, version->value,
-                           strlen(version->value)),
-                "a backup lacks %s of revision %lu", keys[i], version->revision);
-    }
-}
-
 void keys_round(struct client *client)
 {
     static const struct {
         void (*run)(struct client *client);
         unsigned percent;
-    } requests[] = {{put, 28}, {transact, 15},    {erase, 5},   {erase_all, 1}, {get, 30},
-                    {list, 9}, {get_earlier, 10}, {compact, 1}, {back_up, 1}};
+    } requests[] = {{put, 28},    {transact, 15},   {erase, 5}, {erase_all, 1},
+                    {get, 20},    {lists_read, 10}, {list, 9},  {get_earlier, 10},
+                    {compact, 1}, {backups_take, 1}};
     uint64_t percent = random_below(100);
     unsigned i = 0;
     while (percent >= requests[i].percent)

@@ -104,6 +104,37 @@ int lease_revoke(struct client *client, struct lease *lease)
                    : ask(client, "200 404", "DELETE /leases/%lu", lease->id));
 }
 
+static bool is_listed(const struct client *client, const struct lease *lease)
+{
+    const cJSON *each;
+    cJSON_ArrayForEach(each, json_get(client->json, "leases"))
+    {
+        if (number_of(each, "ID") == lease->id)
+            return true;
+    }
+    return false;
+}
+
+void lease_inspect(struct client *client, const struct lease *lease, const char *key)
+{
+    if (one_in(3)) {
+        if (ask(client, "200", "POST /v3/lease/leases\n\n{}") == 200 && !is_listed(client, lease))
+            check_end(lease, now_us);
+        return;
+    }
+    if (ask(client, "200", "POST /v3/lease/timetolive\n\n{\"ID\":%lu,\"keys\":true}", lease->id) !=
+        200)
+        return;
+    const cJSON *keys = json_get(client->json, "keys");
+    if (!strcmp(json_get_text(client->json, "TTL"), "-1"))
+        check_end(lease, now_us);
+    else
+        REQUIRE(number_of(client->json, "grantedTTL") == lease->ttl_us / SECOND &&
+                    (keys ? !strcmp(keys->child->valuestring, base64(key)) && !keys->child->next
+                          : ledger_at(key, ANY_REVISION)->kind != WATCH_PUT),
+                "the lease of %s is shown as %s", key, body_of(client));
+}
+
 /* ---- short leases ---- */
 
 /* The ledger shows when the key of the lease was deleted. */

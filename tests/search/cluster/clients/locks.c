@@ -28,9 +28,11 @@ static void hold(const struct client *client, const struct lease *lease, uint64_
     *holder = (struct holder){client, fence, lease->until_us};
 }
 
+/* The list has the same line for the lock as its own page. */
 static void check_owner(struct client *client, const struct lease *lease, uint64_t fence)
 {
-    if (lease->is_etcd || ask(client, "200", "GET /locks/lock") != 200 || now_us >= lease->until_us)
+    if (lease->is_etcd || ask(client, "200", one_in(3) ? "GET /locks" : "GET /locks/lock") != 200 ||
+        now_us >= lease->until_us)
         return;
     const cJSON *owner = json_get(client->json, "owner");
     REQUIRE(number_of(owner, "lease") == lease->id && number_of(owner, "fence") == fence,
