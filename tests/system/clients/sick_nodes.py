@@ -244,10 +244,11 @@ class Disks(Base):
             os.posix_fallocate(file.fileno(), file.tell(), shutil.disk_usage(node.data).free - left_bytes)
 
     def test_log_of_a_follower_has_no_space(self) -> None:
+        """Each put has a new key. For a single key, the node could reuse the space of its ballast for ever."""
         def is_stalled() -> bool:
             self.fill(self.node, 0)  # also what the node releases
-            if self.leader.status()["applied_index"] < self.node.status()["applied_index"] + 10:
-                self.leader.put("large", bytes(10**6))
+            if (index := self.leader.status()["applied_index"]) < self.node.status()["applied_index"] + 10:
+                self.leader.put(f"large/{index}", bytes(10**6))
             return self.node.output().count("clients=reads_drained") >= 2
 
         self.node.wait_until("it cannot serve reads", is_stalled)
