@@ -1,5 +1,7 @@
 /* One fault at a time in a healthy cluster, while the clients work. With no other fault, the manual's promises
  * about pauses, and about the responses of the affected node, can be checked exactly. */
+#include "common/limits.h"
+#include "common/timeouts.h"
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/faults.h"
 #include "tests/search/cluster/operator.h"
@@ -10,6 +12,8 @@
 #define SICK_US (2 * SECOND + plan.election_us / 2)       /* without a leader, until streams end */
 #define NEAR_US (4 * MS)
 #define WATCHDOG_US (9 * SECOND) /* later, a frozen daemon may have been replaced */
+#define HANG_NOTICED_US SECOND
+#define ETCD_WAIT_US (timeouts_with_stall_ms(plan.election_us / MS, LIMIT_ETCD_WAIT_MS) * MS)
 #define NO_QUORUM " reachable, "
 #define ENDS ": unavailable: "
 
@@ -46,6 +50,9 @@ struct drill {
     const struct response *responses;
     bool is_hidden;
     bool removes; /* the node is removed before the fault ends */
+    /* Only the leader's storaged reports the result of a write. The writes that reach the leader before it
+     * hands over therefore wait for their time limit, and hold the calls of their front end. */
+    bool loses_results;
 };
 
 /* Elections have a wide bound, because votes can split repeatedly. */
@@ -53,7 +60,7 @@ static const struct drill at_the_leader[] = {
     {"transfer", .ms = 50, .is_hidden = true},
     {"stop node", .ms = 200, .is_hidden = true},
     {"freeze", RAFTD, 1000, 10, "raftd", without_raftd, .is_hidden = true},
-    {"freeze", STORAGED, 6000, 2, "storaged"},
+    {"freeze", STORAGED, 6000, 2, "storaged", .loses_results = true},
     {"isolate", .ms = 5000, 10, "", .removes = true},
 };
 static const struct drill removal = {NULL, .elections = 10, "", after_removal};
@@ -123,6 +130,9 @@ static void expect_writes(struct client *watch, const struct drill *drill)
 {
     struct client *client = client_at(watch->node);
     uint64_t gap_us = drill->ms * MS + drill->elections * plan.election_us + ROUNDS_US;
+    if (drill->loses_results &&
+        plan.redirects) /* these writes use etcd's port, which waits longer */
+        gap_us = MAX(gap_us, ETCD_WAIT_US + HANG_NOTICED_US + ROUNDS_US);
     for (uint64_t last_us = now_us, until_us = now_us + 2 * SECOND; last_us < until_us;) {
         const char *value = write_probe(client, plan.redirects); /* etcd's port always forwards */
         uint64_t waited_us = now_us - last_us;
