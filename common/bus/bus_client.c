@@ -21,6 +21,7 @@
 #include "common/buffer.h"
 #include "common/limits.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -98,6 +99,7 @@ static void call_end(struct call *call, enum bus_end end, uint16_t type, struct 
     struct bus_client *client = call->client;
     bus_reply_fn *fn = call->fn;
     void *context = call->context;
+    assert(call->correlation); /* a call ends once */
     loop_timer_cancel(client->options.loop, &call->timer);
     call->correlation = 0;
     client_leave_if_idle(client);

@@ -9,6 +9,7 @@
 #include "storaged/serve/install_space.h"
 #include "storaged/store/view_chunks.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -279,11 +280,11 @@ static void install_on_retired(void *context, int code)
     install->retired = NULL;
 }
 
-/* The previous store has already been closed, because that job came before this step. */
 static int install_replace_store(struct install *install, const struct step *step)
 {
     struct error error = {""};
     struct install_options *options = &install->options;
+    assert(!install->retired); /* the job that closes it came before this step */
     int code = store_reopen(options->store, DATADIR_TREE_PATH, &install->retired, &error);
     if (code) {
         options->on_failed(options->context, code, error.text);
@@ -303,6 +304,7 @@ static int install_replace_store(struct install *install, const struct step *ste
 static void install_on_end_done(struct install *install, const struct step *step)
 {
     bool is_installed = step->reply.status == PROTO_STATUS_OK;
+    assert(install->is_ending);
     if (is_installed && install_replace_store(install, step))
         return;
     install->is_ending = false;

@@ -7,6 +7,7 @@
 #include "storaged/serve/old_keys.h"
 #include "storaged/store/lineage.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -139,6 +140,7 @@ static void reads_answer(struct reads *reads, const struct bus_request *request,
                          const struct read_head *head, struct message_list list, bool in_time)
 {
     bool with_lineage = head->with_lineage;
+    const uint32_t keys_count = list.left;
     struct read_key key;
     read_ok_begin(&reads->reply,
                   &(struct read_ok_head){store_applied_index(reads->store), .knows_at = true});
@@ -152,6 +154,8 @@ static void reads_answer(struct reads *reads, const struct bus_request *request,
     while (in_time && read_next_keys(reads, with_lineage, &list))
         watchdog_pulse();
     old_keys_end(&reads->old_keys);
+    /* The front end assigns the records to its requests by their position. */
+    assert(format_count(&reads->reply, &read_ok_format) == keys_count);
     bus_reply(&request->route, PROTO_READ_OK, &reads->reply);
     buffer_clear(&reads->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }

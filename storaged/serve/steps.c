@@ -34,6 +34,7 @@ void steps_free(struct steps *steps)
 
 static void do_step_now(struct steps *steps, struct steps_work *work)
 {
+    assert(!work->is_queued);
     steps->done++;
     work->count++;
     if (!work->fn(work->context))
@@ -80,6 +81,7 @@ static void on_fetched(void *context)
 {
     struct steps_work *work = context;
     struct steps *steps = work->steps;
+    assert(work->is_queued);
     work->is_queued = false;
     do_step_now(steps, work);
     continue_in_next_turn(steps);
@@ -88,6 +90,7 @@ static void on_fetched(void *context)
 void steps_begin(struct steps *steps, struct steps_work *work, steps_fn *fn, fetch_fn *scout,
                  void *context)
 {
+    assert(!work->is_queued && !fetch_is_waiting(&work->fetch));
     *work = (struct steps_work){
         .steps = steps,
         .fetch = {.scout = scout_step, .on_ready = on_fetched, .context = work, .is_bulk = true},

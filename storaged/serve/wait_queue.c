@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 TAILQ_HEAD(waiting_list, waiting);
@@ -52,6 +53,7 @@ static void waiting_move(struct waiting *waiting, struct waiting_list *to)
 
 static void waiting_free(struct waiting *waiting)
 {
+    assert(waiting->queue->waiting_count > 0);
     if (waiting->has_ended)
         *waiting->has_ended = true;
     waiting_move(waiting, NULL);
@@ -85,6 +87,8 @@ void wait_queue_free(struct wait_queue *queue)
 
 static void waiting_answer(struct waiting *waiting, bool in_time)
 {
+    assert(!waiting->options.is_ordered || waiting == TAILQ_FIRST(&waiting->queue->ordered));
+    assert(!in_time || waiting->options.index_min <= store_applied_index(waiting->queue->store));
     waiting_move(waiting, NULL);
     waiting->options.fn(waiting->options.context, &waiting->request, in_time);
     waiting_free(waiting);

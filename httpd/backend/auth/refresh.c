@@ -7,6 +7,7 @@
 #include "httpd/backend/status/diversion.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct refresh {
@@ -20,6 +21,7 @@ struct refresh {
 
 static void end_round(struct refresh *refresh, enum request_knowledge knowledge)
 {
+    assert(refresh->is_in_round);
     refresh->is_in_round = false;
     if (knowledge != KNOWLEDGE_CURRENT && outage_action(refresh->front, OUTAGE_READ) == OUTAGE_WAIT)
         while (!TAILQ_EMPTY(&refresh->confirming))
@@ -70,6 +72,7 @@ void refresh_at_turn_end(struct refresh *refresh)
         loop_again_at(front->loop, &refresh->timer, refresh->next_round_ms);
         return;
     }
+    assert(TAILQ_EMPTY(&refresh->confirming));
     refresh->is_in_round = true;
     refresh->next_round_ms = loop_now_ms(front->loop) + HTTPD_REFRESH_PACE_MS;
     while (!TAILQ_EMPTY(&refresh->waiting))

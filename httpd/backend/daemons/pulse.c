@@ -6,6 +6,8 @@
 #include "proto/message.h"
 #include "proto/status/availability.h"
 
+#include <assert.h>
+
 static void ask(void *context);
 
 static void schedule(struct front *front)
@@ -21,6 +23,7 @@ static void on_answer(void *context, enum bus_end end, uint16_t type, struct wir
     struct pulse *pulse = &front->pulse;
     bool was_lost = pulse->is_lost;
     (void)type, (void)body;
+    assert(pulse->is_asked);
     pulse->is_asked = false;
     if (bus_is_disconnect(end))
         return;

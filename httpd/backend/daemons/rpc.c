@@ -140,6 +140,8 @@ static struct queue *queue_of(const struct front *front, const struct rpc_row *r
 static void end(struct rpc *rpc, unsigned status, struct wire_reader *body)
 {
     struct rpc_options options = rpc->options;
+    assert(!rpc->is_waiting && (!options.slot || *options.slot == rpc));
+    assert((status == PROTO_STATUS_OK) == (body != NULL));
     buffer_free(&rpc->body);
     free(rpc);
     if (options.slot)
@@ -150,6 +152,7 @@ static void end(struct rpc *rpc, unsigned status, struct wire_reader *body)
 
 static void stop_waiting(struct rpc *rpc)
 {
+    assert(rpc->is_waiting && rpc->front->rpcs->waiting_count > 0);
     TAILQ_REMOVE(&queue_of(rpc->front, rpc->row)->waiting, rpc, link);
     loop_timer_cancel(rpc->front->loop, &rpc->timer);
     rpc->is_waiting = false;
@@ -160,6 +163,7 @@ static void stop_waiting(struct rpc *rpc)
 
 void rpc_cancel(struct rpc *rpc)
 {
+    assert(!rpc->options.slot || *rpc->options.slot == rpc);
     if (rpc->options.slot)
         *rpc->options.slot = NULL;
     rpc->options.slot = NULL;
@@ -234,6 +238,7 @@ static void wait(struct rpc *rpc)
     struct queue *queue = queue_of(rpc->front, rpc->row);
     struct connection *connection = rpc->options.connection;
     struct rpc *before = TAILQ_LAST(&queue->waiting, rpc_list);
+    assert(!rpc->is_waiting);
     rpc->rank = queue->rank + 1 + (connection ? connection->rpcs_count++ : 0);
     while (before && before->rank > rpc->rank)
         before = TAILQ_PREV(before, rpc_list, link);
@@ -298,6 +303,8 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     struct buffer space = {0};
     if (converter && bus_end == BUS_REPLIED)
         type = converter->received(type, body, &space);
+    assert(!rpc->is_waiting && queue_of(front, row)->in_flight > 0);
+    assert(!needs_pulse(row) || front->pulse.calls_in_flight > 0);
     queue_of(front, row)->in_flight--;
     if (row->pace_factor)
         shorten_pace(queue_of(front, row), row);
@@ -380,6 +387,7 @@ void rpc_call(struct front *front, const struct rpc_options *options)
     const struct rpc_row *row = row_of(options->type, options->class);
     struct queue *queue = queue_of(front, row);
     struct rpc *rpc = memory_new_zeroed(1, sizeof(*rpc));
+    assert(!row->is_idempotent || row->busy_ms || !options->body); /* it may be sent again */
     rpc->front = front;
     rpc->options = *options;
     rpc->row = row;

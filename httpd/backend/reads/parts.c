@@ -5,6 +5,7 @@
 #include "httpd/backend/daemons/upstreams.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static void drop_bytes(struct parts *parts)
@@ -18,6 +19,7 @@ static void drop_bytes(struct parts *parts)
 
 static void ask(struct parts *parts, struct rpc_options options)
 {
+    assert(!parts->is_asked);
     options.context = parts;
     parts->is_asked = true;
     rpc_call(parts->front, &options);
@@ -27,6 +29,7 @@ static void free_if_unused(struct parts *parts)
 {
     if (parts->out.request || parts->is_asked)
         return;
+    assert(!parts->view && !parts->held);
     TAILQ_REMOVE(&parts->front->parts, parts, link);
     free(parts);
 }
@@ -35,6 +38,7 @@ static void on_closed(void *context, unsigned status, struct wire_reader *body)
 {
     struct parts *parts = context;
     (void)status, (void)body;
+    assert(parts->is_asked && !parts->view);
     parts->is_asked = false;
     free_if_unused(parts);
 }
@@ -83,6 +87,7 @@ static void abort_answer(struct parts *parts, unsigned status)
 
 static void take_bytes(struct parts *parts, const struct wire_reader *body)
 {
+    assert(!parts->bytes.length); /* the previous part has been rendered */
     buffer_append(&parts->bytes, body->at, body->left);
     parts->expected = parts->bytes.length;
     parts->connection = upstream_connections(parts->front, UPSTREAM_STORAGED);
@@ -94,6 +99,7 @@ static void on_part(void *context, unsigned status, struct wire_reader *body);
 static void ask_part(struct parts *parts)
 {
     const struct parts_kind *kind = parts->kind;
+    assert(has_view(parts) && !parts->status);
     ask(parts, (struct rpc_options){.type = kind->next,
                                     .class = kind->next_class,
                                     .body = kind->next_message(parts->view, parts->number),
@@ -124,6 +130,7 @@ static void on_part(void *context, unsigned status, struct wire_reader *body)
 {
     struct parts *parts = context;
     struct request *request = parts->out.request;
+    assert(parts->is_asked);
     parts->is_asked = false;
     if (body) {
         take_bytes(parts, body);
@@ -209,6 +216,7 @@ void parts_answer(struct parts *parts, struct reply reply)
 {
     struct request *request = parts->out.request;
     uint64_t ms_max = parts->kind->ms_max;
+    assert(!parts->has_begun);
     request_move(request, NULL);
     parts->out.request = request;
     parts->has_begun = true;

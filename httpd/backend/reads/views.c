@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "proto/reads/scan.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 struct views {
@@ -37,6 +38,7 @@ static bool has_its_share(const struct request *request)
 static void take(struct view_slot *slot, struct request *request)
 {
     struct views *views = request->front->views;
+    assert(!slot->is_taken && !slot->on_taken);
     slot->request = request;
     slot->is_taken = true;
     views->count++;
@@ -55,6 +57,7 @@ bool views_take(struct view_slot *slot, struct request *request)
 void views_wait(struct view_slot *slot, struct request *request, void (*on_taken)(void *context),
                 void *context)
 {
+    assert(!slot->is_taken && !slot->on_taken);
     *slot = (struct view_slot){.request = request, .on_taken = on_taken, .context = context};
     TAILQ_INSERT_TAIL(&request->front->views->waiting, slot, link);
     request_pause_timeout(request);
@@ -87,6 +90,7 @@ void views_leave(struct view_slot *slot)
     if (slot->on_taken) {
         stop_waiting(slot);
     } else if (request) {
+        assert(slot->is_taken && request->connection->views_count > 0);
         TAILQ_REMOVE(&request->front->views->taken, slot, link);
         request->connection->views_count--;
     }
@@ -97,6 +101,7 @@ static void on_closed(void *context, unsigned status, struct wire_reader *body)
 {
     struct views *views = context;
     (void)status, (void)body;
+    assert(views->count > 0);
     views->count--;
     views->has_freed = !TAILQ_EMPTY(&views->waiting);
 }

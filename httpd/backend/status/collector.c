@@ -4,6 +4,7 @@
 #include "httpd/backend/daemons/rpc.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -97,6 +98,7 @@ static void on_reply(void *context, unsigned error, struct wire_reader *body)
     struct collector *collector = poller->collector;
     struct waiter_list done = TAILQ_HEAD_INITIALIZER(done);
     struct waiter *waiter, *next;
+    assert(poller->is_in_flight);
     take_reply(&collector->status, poller->peer, error, body);
     for (waiter = TAILQ_FIRST(&collector->waiters); waiter; waiter = next) {
         next = TAILQ_NEXT(waiter, link);

@@ -4,6 +4,7 @@
 #include "httpd/backend/daemons/rpc.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define REPEAT_MS 20u /* the pause before renewals without an answer are sent again */
@@ -68,6 +69,7 @@ static void end(struct renewal *renewal, const struct renewed_record *result)
     struct renewal_options options = renewal->options;
     if (renewal->has_ended)
         return;
+    assert(renewal->renewals->open_count > 0);
     renewal->has_ended = true;
     TAILQ_REMOVE(&renewal->renewals->open, renewal, by_age);
     renewal->renewals->open_count--;
@@ -124,6 +126,7 @@ static void take_result(const struct batch *batch, struct renewal *renewal,
 {
     struct renewals *renewals = batch->renewals;
     struct queue *queue = batch->queue;
+    assert(renewal->is_sent);
     if (renewal->has_ended) {
         free(renewal);
     } else if (result->status == PROTO_STATUS_GAP) {
@@ -151,6 +154,7 @@ static void on_renewed(void *context, unsigned status, struct wire_reader *body)
         head.status = PROTO_STATUS_UNKNOWN;
     if (head.status)
         results.left = 0;
+    assert(batch->queue->calls > 0);
     batch->queue->calls--;
     struct renewed_record result = {.status = head.status}; /* of all, if there are no records */
     for (struct renewal *renewal = TAILQ_FIRST(&batch->list), *next; renewal; renewal = next) {
@@ -187,6 +191,7 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
     LIST_INSERT_HEAD(&renewals->batches, batch, others);
     renew_begin(&renewals->message, &(struct renew_head){queue->clears_deadlines});
     do {
+        assert(!renewal->is_sent && !renewal->has_ended);
         renew_add(&renewals->message, &renewal->options.record);
         TAILQ_INSERT_TAIL(&batch->list, renewal, place);
         renewal->is_sent = true;

@@ -18,6 +18,7 @@
 #include "proto/commands/work.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -88,6 +89,7 @@ static struct queue *send_again(struct request *request)
     struct queue *queue =
         &request->front->writes
              ->queues[request->write->work_limit > WORK_LIGHT_MAX ? HEAVY : REPEATED];
+    assert(request->write->work_limit); /* any other write has dropped its body */
     request_move(request, &queue->unsent);
     return queue;
 }
@@ -179,7 +181,7 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
     struct message_list list;
     struct result_record record;
     unsigned answered = 0;
-    if (result_decode(body, &head, &list)) {
+    if (result_decode(body, &head, &list) || list.left > batch->count) {
         logger_error("message_damaged", "type=RESULT");
         return 0;
     }
@@ -188,6 +190,7 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
             audit_writes_take(&batch->audited, &record);
         if (!batch->slots[answered])
             continue;
+        assert(batch->slots[answered]->slot == &batch->slots[answered]);
         if (record.status == PROTO_STATUS_OK &&
             batch->cluster == batch->writes->front->node_state.cluster)
             share_raise_mark(SHARE_ACKNOWLEDGED, batch->cluster, record.index);
@@ -205,6 +208,7 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
             fail(batch->slots[i], status ? status : PROTO_STATUS_UNKNOWN, NULL);
     audit_writes_end(&batch->audited, status ? status : PROTO_STATUS_UNKNOWN);
     TAILQ_REMOVE(&batch->writes->batches, batch, link);
+    assert(batch->queue->in_flight > 0);
     batch->queue->in_flight--;
     batch->queue->took_ms = loop_now_ms(batch->writes->front->loop) - batch->sent_ms;
     free(batch);
@@ -348,6 +352,7 @@ static void writes_send(struct writes *writes, enum queue_kind kind)
     uint16_t type = next_type(queue);
     unsigned count = writes_encode(writes, kind);
     struct write_batch *batch = memory_new(sizeof(*batch) + count * sizeof(*batch->slots));
+    assert(count > 0 && queue->in_flight < queue_limits[kind].calls_max);
     batch->writes = writes;
     batch->queue = queue;
     batch->cluster = writes->front->node_state.cluster;

@@ -119,6 +119,25 @@ START_TEST(test_reads_ahead_count_if_the_index_was_applied)
 }
 END_TEST
 
+static void answer_for_two_keys(struct fixture *context, struct bus_request *request)
+{
+    (void)context;
+    keys_count = 2;
+    if (request->type == PROTO_READ)
+        answer_read(&request->route);
+}
+
+START_TEST(test_reads_refuse_the_reply_to_a_larger_batch)
+{
+    open_fixture(5);
+    fixture.on_storaged = answer_for_two_keys;
+    struct fixture_answer answer = fixture_do(&fixture, "GET /kv/a", NULL, NULL);
+    ck_assert_msg(answer.status == 503, "%s", answer.text);
+    fixture_answer_free(&answer);
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_reads_ahead_of_an_older_state_are_read_again)
 {
     open_fixture(5);
@@ -365,6 +384,7 @@ END_TEST
 
 UNIT_MAIN("reads", test_reads_of_large_values_wait_for_memory_without_a_timeout,
           test_reads_ahead_count_if_the_index_was_applied,
+          test_reads_refuse_the_reply_to_a_larger_batch,
           test_reads_ahead_of_an_older_state_are_read_again,
           test_reads_wait_for_no_index_of_another_cluster,
           test_reads_ahead_wait_for_both_answers_in_either_order,

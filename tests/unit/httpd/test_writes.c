@@ -148,6 +148,25 @@ START_TEST(test_writes_may_be_answered_by_storaged)
 }
 END_TEST
 
+static void answer_for_two_writes(struct fixture *node)
+{
+    result_add_refusal(&node->reply, PROTO_STATUS_BUSY);
+    bus_reply(&node->last_route, PROTO_RESULT, &node->reply);
+}
+
+START_TEST(test_writes_refuse_the_results_of_a_larger_batch)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.result = &stored;
+    fixture.silent = true;
+    fixture.then = answer_for_two_writes;
+    struct fixture_answer answer = fixture_do(&fixture, "PUT /kv/a", NULL, "v");
+    ck_assert_msg(answer.status == 504, "%s", answer.text);
+    fixture_answer_free(&answer);
+    fixture_close(&fixture);
+}
+END_TEST
+
 /* Begins a PUT of so many letters, and returns when httpd has received them. */
 static int begin_put(size_t length, char letter)
 {
@@ -428,8 +447,8 @@ START_TEST(test_writes_refuse_parts_and_several_revisions)
 END_TEST
 
 UNIT_MAIN("writes", test_writes_may_be_answered_by_storaged, test_writes_are_encoded_as_commands,
-          test_writes_of_large_values, test_writes_of_large_values_in_one_batch,
-          test_writes_of_large_values_let_small_ones_pass,
+          test_writes_refuse_the_results_of_a_larger_batch, test_writes_of_large_values,
+          test_writes_of_large_values_in_one_batch, test_writes_of_large_values_let_small_ones_pass,
           test_writes_of_both_sizes_share_the_calls, test_writes_in_both_messages_share_the_calls,
           test_writes_have_a_lease, test_writes_results_become_answers,
           test_writes_without_a_result_are_unknown, test_writes_of_one_turn_are_one_batch,
