@@ -63,11 +63,23 @@ static void terminate_daemon(struct injection *injection)
     hit(injection, process_terminate);
 }
 
+static void restart_daemon(struct injection *injection)
+{
+    hit(injection, node_restart_daemon);
+}
+
 static void crash_in_loop(struct injection *injection)
 {
     do
         hit(injection, process_kill);
     while (lasts(injection, random_scale(300 * MS, 2 * SECOND)));
+}
+
+static void aim_restarts(struct injection *injection)
+{
+    injection->is_skipped = !plan.aims_restarts;
+    if (!injection->is_skipped)
+        restarts_aim(injection->node, one_in(2));
 }
 
 static void freeze(struct process *process)
@@ -350,6 +362,8 @@ static void pause_clients(struct injection *injection)
 static const struct fault faults[] = {
     {"kill", kill_daemon},
     {"terminate", terminate_daemon},
+    {"restart", restart_daemon},
+    {"aimed restarts", aim_restarts},
     {"crash loop", crash_in_loop, true},
     {"freeze", freeze_daemon, true},
     {"freeze machine", freeze_machine, true},

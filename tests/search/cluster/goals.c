@@ -49,6 +49,8 @@ static struct {
     {"a write over the quota"},
     {"a range delete of several keys"},
     {"a scan of several chunks"},
+    {"a list that breaks off"},
+    {"a range of etcd that breaks off"},
     {"a watch that ends with its token"},
     {"a read from the view of a transaction"},
     {"a snapshot for etcd"},

@@ -7,7 +7,7 @@ replaced = [
   'pthread_mutex_unlock', 'pthread_cond_wait', 'pthread_cond_broadcast', 'sem_wait', 'sem_post', 'atexit',
   'bus_descriptor_dup', 'daemon_number', 'datadir_lock_time_ms', 'fault_check', 'flock',
   'getpid', 'memory_limit_bytes', 'sandbox_enter', 'setrlimit64',
-  'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify',
+  'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify', 'inherit_has_mark',
   # descriptors.c
   'close', 'fcntl64', 'epoll_create1', 'epoll_ctl', 'epoll_wait', 'epoll_pwait2', 'poll', 'eventfd', 'signalfd', 'read',
   'write', 'inherit_listen_fd', 'listener_open_local', 'accept4', 'getsockopt', 'recv', 'sendmsg', 'shutdown',
@@ -56,6 +56,7 @@ foreach name, more : {
 endforeach
 
 sim_cluster = executable('conure-sim-cluster', 'damage.c', 'degraded.c', 'disk_drills.c', 'disturbances.c', 'drills.c', 'excuses.c',
+  'restarts.c', 'clients/crowd.c',
   'faults.c', 'goals.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'slowness.c', 'story.c', 'verification.c',
   'clients/bulk.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
   'clients/tokens.c', 'clients/watches.c',

@@ -91,9 +91,10 @@ static void *supervise(void *context)
     struct process *process = context;
     struct node *node = &nodes[process->machine->number];
     for (uint64_t backoff_ms = LAUNCH_BACKOFF_MS_MIN;;) {
-        do
-            pause_us(backoff_ms * MS - random_below(backoff_ms * MS / 4));
-        while (node->stops || node->power_cuts);
+        pause_us(process->is_restarting ? MS : backoff_ms * MS - random_below(backoff_ms * MS / 4));
+        while (node->stops || node->power_cuts)
+            pause_us(backoff_ms * MS);
+        process->is_restarting = false;
         if (process->daemon == STORAGED && node->excuses & HAD_BAD_STORE)
             node_begin_epoch(node); /* it may open the checkpoint before the last one */
         uint64_t started_us = now_us;
@@ -104,11 +105,23 @@ static void *supervise(void *context)
                 process_kill(process);
         }
         check_exit(node, process);
+        if (process->is_restarting)
+            continue;
+        bool is_single_crash = process->daemon < HTTPD && !node->stops && !node->power_cuts &&
+                               now_us >= started_us + TIMEOUTS_STABLE_MS * MS;
+        process->restart_until_us = is_single_crash ? now_us + LAUNCH_RESTART_MS_MAX * MS : 0;
         backoff_ms = now_us > started_us + LAUNCH_BACKOFF_RESET_MS * MS
                          ? LAUNCH_BACKOFF_MS_MIN
                          : MIN(2 * backoff_ms, LAUNCH_BACKOFF_READY_MS_MAX);
     }
     return NULL;
+}
+
+void node_restart_daemon(struct process *process)
+{
+    process->is_restarting = true;
+    process->restart_until_us = now_us + LAUNCH_RESTART_MS_MAX * MS;
+    process_terminate(process);
 }
 
 bool node_stop(struct node *node, uint64_t until_us)

@@ -25,6 +25,8 @@ void nodes_start(const char *folder);
 struct node *random_node(void);
 void node_begin_epoch(struct node *node);
 
+/* A planned restart: the front ends are told of it, and the next process starts without a delay. */
+void node_restart_daemon(struct process *process);
 /* Stops the daemons in order. False: that has not ended in time. Decrement `stops` to start them again. */
 bool node_stop(struct node *node, uint64_t until_us);
 /* Waits for a step of its disk (struct trap). False: the time is over. */

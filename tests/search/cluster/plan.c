@@ -20,6 +20,7 @@ void plan_choose(uint64_t seed)
     plan.needs_all_seeds = one_in(2);
     plan.quota_bytes =
         plan.kind == RANDOM_FAULTS && seed % 3 == 0 ? random_scale(64, 128) << 10 : 0;
+    plan.aims_restarts = plan.kind == RANDOM_FAULTS && !plan.quota_bytes;
     plan.nodes = one_in(3) ? 4 + (unsigned)random_below(2) : 3;
     plan.further_fronts = one_in(2) ? 0 : PROCESSES_MAX - DAEMONS;
     plan.has_key = !one_in(3);
@@ -48,9 +49,10 @@ void plan_choose(uint64_t seed)
     small_limits.snapshot_chunk_bytes = (unsigned)random_scale(4096, 256 << 10);
     small_limits.recent_changes = 8u << random_below(10);
     small_limits.watch_cache_chunks = (unsigned)random_scale(2, 256);
-    small_limits.scan_chunk_records = (unsigned)random_scale(2, 64);
+    small_limits.scan_chunk_records = (unsigned)random_scale(2, plan.aims_restarts ? 12 : 64);
     small_limits.txn_read_bytes = (unsigned)random_scale(256, LIMIT_TXN_READ_BYTES_MAX);
-    small_limits.range_kept_bytes = (unsigned)random_scale(256, 64 << 10);
+    small_limits.range_kept_bytes =
+        (unsigned)random_scale(256, plan.aims_restarts ? 1024 : 64 << 10);
     small_limits.memtable_from_bytes =
         one_in(3) ? UINT32_MAX : (unsigned)random_scale(1024, 256 << 10);
     small_limits.spare_pages = (unsigned)random_scale(2, 64);

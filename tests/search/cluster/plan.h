@@ -13,6 +13,7 @@ extern struct plan {
     bool has_key, has_tokens, has_members_file, redirects, needs_all_seeds;
     bool has_users;       /* etcd's auth is enabled, too */
     bool counts_versions; /* etcd writes before the clients do, so each key's lineage is known */
+    bool aims_restarts;
     uint64_t quota_bytes; /* 0: none */
     uint64_t election_us;
     uint64_t history_bytes, history_age_us; /* 0: the default */

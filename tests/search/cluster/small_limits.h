@@ -51,6 +51,8 @@ extern struct small_limits {
 #define LIMIT_TXN_READ_BYTES_MAX small_limits.txn_read_bytes
 #undef ETCD_RANGE_KEPT_BYTES_SOFT
 #define ETCD_RANGE_KEPT_BYTES_SOFT small_limits.range_kept_bytes
+#undef LIMIT_SCAN_CHUNK_BYTES_SOFT /* how far a range reads ahead of its client */
+#define LIMIT_SCAN_CHUNK_BYTES_SOFT (small_limits.range_kept_bytes / 16)
 #undef HTTPD_RESPONSE_SMALL_BYTES
 #define HTTPD_RESPONSE_SMALL_BYTES 256u
 #undef ETCD_SORT_WINDOW_BYTES

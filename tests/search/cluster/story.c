@@ -11,7 +11,7 @@
 
 #include <sys/param.h>
 
-#define FAULTS_US (30 * SECOND)
+#define FAULTS_US ((plan.aims_restarts ? 24 : 30) * SECOND)
 /* The bounds on liveness. A quorum must serve so long after the other node broke, and the others healed: */
 #define SETTLE_US MAX(8 * SECOND + 5 * plan.election_us, plan.redirects ? NO_HTTPD_US : 0)
 #define NO_HTTPD_US (13 * SECOND) /* such a leader hands over after 11, with any election_timeout */
@@ -80,6 +80,8 @@ static void *tell_story(void *context)
 {
     struct outcome *outcome = context;
     found_cluster();
+    if (plan.aims_restarts)
+        restarts_run();
     clients_start();
     pause_us(SECOND);
     if (plan.kind == DRILLS) {

@@ -57,6 +57,7 @@ static void ask(struct http *http, const char *address, const char *request, uin
     const char *end = NULL;
     http_reset(http);
     http->stream = stream_connect(http->machine, address);
+    http->stream->buffer_bytes = http->buffer_bytes;
     http->stream->observer = (struct observer){on_change, http->stream};
     send_request(http, request, until_us);
     while (!end && receive(http, until_us))
@@ -117,8 +118,11 @@ void http_reset(struct http *http)
 {
     http_close(http);
     free(http->carrier);
-    *http = (struct http){
-        .machine = http->machine, .input = http->input, .head = http->head, .body = http->body};
+    *http = (struct http){.machine = http->machine,
+                          .buffer_bytes = http->buffer_bytes,
+                          .input = http->input,
+                          .head = http->head,
+                          .body = http->body};
     http->input.length = http->head.length = http->body.length = 0;
     (void)text_of(&http->head);
     (void)text_of(&http->body);

@@ -17,6 +17,7 @@ struct http {
     int status;    /* 0: there was no response */
     bool was_sent; /* false: the server cannot have received anything */
     bool is_chunked, is_complete;
+    size_t buffer_bytes;             /* of its sockets; 0: the default */
     struct buffer input, head, body; /* a zero follows each */
 };
 

@@ -86,6 +86,8 @@ static void deliver(void *context)
 {
     struct stream *stream = context;
     struct packet *packet = STAILQ_FIRST(&stream->sent);
+    if (stream->is_held)
+        return;
     if (link_of(stream)->cuts || !stream->peer->machine->has_power) {
         stream->retry_us = MIN(MAX(2 * stream->retry_us, RETRY_US_MIN), RETRY_US_MAX);
         timer_set(&stream->timer, now_us + stream->retry_us);
@@ -236,5 +238,32 @@ void network_forget(const struct machine *machine, const struct process *owner)
         next = LIST_NEXT(each, link);
         if (each->machine == machine && each->owner == owner)
             stream_close(each);
+    }
+}
+
+/* ---- holds ---- */
+
+static bool is_among(const struct stream *stream, const struct machine *machine, unsigned daemons)
+{
+    return stream->machine == machine && stream->owner && daemons >> stream->owner->daemon & 1;
+}
+
+void network_hold(const struct machine *machine, unsigned senders, unsigned receivers)
+{
+    for (struct stream *each = LIST_FIRST(&streams); each; each = LIST_NEXT(each, link))
+        each->is_held |=
+            is_among(each, machine, senders) && is_among(each->peer, machine, receivers);
+}
+
+/* The sender may have ended, so the list only has the receiver. If that has ended, nothing needs to arrive. */
+void network_release(const struct machine *machine)
+{
+    for (struct stream *each = LIST_FIRST(&streams); each; each = LIST_NEXT(each, link)) {
+        struct stream *sender = each->peer;
+        if (sender->machine != machine || !sender->is_held)
+            continue;
+        sender->is_held = false;
+        if (!STAILQ_EMPTY(&sender->sent))
+            timer_set(&sender->timer, now_us + random_below(100));
     }
 }

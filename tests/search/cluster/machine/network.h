@@ -31,6 +31,7 @@ struct stream {
     struct observer observer;
     bool is_connected, has_ended, is_reset; /* by the peer */
     bool is_shut, is_closed;
+    bool is_held; /* nothing that it sends arrives */
     char address[48];
     STAILQ_HEAD(, packet) sent;
     struct timer timer;
@@ -68,5 +69,8 @@ void stream_set_buffer(struct stream *stream, size_t bytes);
 void stream_shut(struct stream *stream);
 void stream_close(struct stream *stream);
 
+/* Holds the present streams between these daemons of the machine, as if their receivers read late. Each daemon is a bit. */
+void network_hold(const struct machine *machine, unsigned senders, unsigned receivers);
+void network_release(const struct machine *machine);
 /* Closes the streams and listeners of `owner`. Without power, the machine tells no peer. */
 void network_forget(const struct machine *machine, const struct process *owner);

@@ -17,7 +17,7 @@
 #define EXIT_KILLED (-1)
 
 enum daemon { STORAGED, RAFTD, HTTPD, ETCDD, DAEMONS };
-/* The first process of a daemon has the daemon's index. Further processes of httpd and etcdd alternate behind them. */
+/* The first process of a daemon has the daemon's index. Further processes of httpd and etcdd alternate after them. */
 #define PROCESSES_MAX (DAEMONS + 4u)
 
 struct process {
@@ -29,6 +29,8 @@ struct process {
     bool is_running, is_ready, is_frozen, is_terminated;
     int exit_code;
     uint64_t started_wall_us;
+    uint64_t restart_until_us; /* the launcher marks its restart until then */
+    bool is_restarting;        /* the launcher has stopped it, and starts the next one at once */
     uint64_t heard_us;         /* its last message to the watchdog */
     struct listener *listener; /* for clients; the launcher owns it */
     struct sigaction on_bus_error;

@@ -1,4 +1,6 @@
 /* Clocks, randomness and threads, and whatever else would tell a daemon about the real machine. */
+#include "common/process/inherit.h"
+#include "deploy/launch/launch_limits.h"
 #include "tests/search/cluster/machine/process.h"
 
 #include <string.h>
@@ -152,5 +154,18 @@ REPLACE(bool, inherit_notify, const char *lines)
     process->heard_us = now_us;
     if (!strcmp(lines, "READY=1") || !strcmp(lines, "STOPPING=1"))
         process->is_ready = *lines == 'R';
+    if (!strcmp(lines, "READY=1") && now_us < process->restart_until_us)
+        process->restart_until_us = now_us + LAUNCH_RESTART_READY_MS_MAX * MS;
     return false;
+}
+
+/* Of the launcher's marks, only those of a restart exist. */
+REPLACE(bool, inherit_has_mark, enum inherit_mark mark)
+{
+    const struct process *own = running_process(), *processes = own->machine->processes;
+    const struct process *marked = mark == INHERIT_RESTART_STORAGED ? &processes[STORAGED]
+                                   : mark == INHERIT_RESTART_RAFTD  ? &processes[RAFTD]
+                                   : mark == INHERIT_RESTART_FRONT  ? own
+                                                                    : NULL;
+    return marked && now_us < marked->restart_until_us;
 }
