@@ -5,6 +5,7 @@
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/machine/network.h"
+#include "tests/search/cluster/overruns.h"
 #include "tests/search/cluster/plan.h"
 
 #include <stdlib.h>
@@ -60,6 +61,7 @@ static void check_log_line(const struct process *process, const char *line)
     REQUIRE(node->excuses & MAY_REPAIR || strstr(event, "repair_begun ") != event,
             "%s repairs what no fault has damaged: %s", process->name, event);
     goals_note_event(event);
+    overruns_note_event(node, event);
     /* No fault changes a state without breaking a checksum. */
     REQUIRE(strstr(event, "state_differs") != event, "%s gives a false verdict: %s", process->name,
             event);

@@ -6,6 +6,7 @@
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/grpc/channel.h"
 #include "tests/search/cluster/operator.h"
+#include "tests/search/cluster/overruns.h"
 #include "tests/search/cluster/plan.h"
 #include "tests/search/cluster/verification.h"
 
@@ -80,10 +81,12 @@ static void *tell_story(void *context)
 {
     struct outcome *outcome = context;
     found_cluster();
+    overruns_trouble = ONLY_RESTARTS;
     if (plan.aims_restarts)
         restarts_run();
     clients_start();
     pause_us(SECOND);
+    overruns_trouble = ANY_FAULTS;
     if (plan.kind == DRILLS) {
         drills_run();
     } else if (plan.kind == DISK_DRILLS) {
@@ -100,14 +103,17 @@ static void *tell_story(void *context)
     require_all_ready("the last fault");
     operator_await_repairs(0);
     bulk_await_end();
+    overruns_trouble = NO_TROUBLE;
     verification_run(now_us + RECOVERY_US); /* the last leases still exist */
     operator_check_final_state(now_us + RECOVERY_US);
     verification_run(now_us + RECOVERY_US);
+    overruns_trouble = ANY_FAULTS;
     degraded_require_end();
     if (plan.needs_all_seeds && one_in(2))
         end_in_disaster();
     else
         end_in_order();
+    overruns_check();
     *outcome = (struct outcome){digest, now_us, faults_count, requests_count, goals_reached};
     machines_exit(0);
 }

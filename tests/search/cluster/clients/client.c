@@ -5,6 +5,7 @@
 #include "tests/search/cluster/grpc/channel.h"
 #include "tests/search/cluster/grpc/gateway.h"
 #include "tests/search/cluster/ledger.h"
+#include "tests/search/cluster/overruns.h"
 #include "tests/search/cluster/plan.h"
 
 #include <stdarg.h>
@@ -176,6 +177,7 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     uint64_t until_us = now_us + (is_patient ? PATIENCE_US : client->patience_us);
     client->patience_us = 0;
     note_sending(client);
+    overruns_note_request(client->node, text);
     trace(client->name, "-> n%u %s%.200s", client->node->number, is_grpc ? "gRPC " : "", text);
     if (is_grpc)
         grpc_begin(
