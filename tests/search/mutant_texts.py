@@ -8,6 +8,7 @@ from search.cluster.durability_mutants import DURABILITY_MUTANTS
 from search.cluster.grpc_mutants import GRPC_MUTANTS
 from search.cluster.lease_mutants import LEASE_MUTANTS
 from search.cluster.misses import MISSES
+from search.cluster.ownership_mutants import OWNERSHIP_MUTANTS
 from search.cluster.reverted_fixes import REVERTED
 from search.cluster.state_mutants import STATE_MUTANTS
 from search.sim import mutants as raft
@@ -22,7 +23,8 @@ def replaced_texts():
         yield from ((name, raft.mutated_files(ROOT), text) for text, _ in patches)
     for file, mutants in watch.MUTANTS.items():
         yield from ((name, [f"httpd/{file}"], text) for name, text, _ in mutants)
-    for name, *_, patches in *REVERTED, *LEASE_MUTANTS, *DURABILITY_MUTANTS, *GRPC_MUTANTS, *MISSES, *STATE_MUTANTS:
+    for name, *_, patches in (*REVERTED, *LEASE_MUTANTS, *DURABILITY_MUTANTS, *GRPC_MUTANTS, *OWNERSHIP_MUTANTS,
+                              *MISSES, *STATE_MUTANTS):
         yield from ((name, [file], text) for file, text, _ in patches)
 
 

@@ -20,6 +20,7 @@ from durability_mutants import DURABILITY_MUTANTS
 from grpc_mutants import GRPC_MUTANTS
 from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
 from misses import MISSES
+from ownership_mutants import OWNERSHIP_MUTANTS
 from reverted_fixes import REVERTED
 from state_mutants import STATE_MUTANTS
 
@@ -55,10 +56,32 @@ def apply_patch(file, before, after):
     file.write_text(text)
 
 
+def build_in(build: pathlib.Path, target: str, *settings: str) -> pathlib.Path:
+    if not (build / "build.ninja").exists():
+        run("meson", "setup", "-Ddebug=false", "-Doptimization=1", *settings, build, build.parent)
+    run("ninja", "-C", build, target)
+    return build / target
+
+
+def wrong_responses(expected: str, copy: pathlib.Path) -> tuple[str, str]:
+    """Runs all seeds of CI without assertions. Returns the first seed that counts, and how many do."""
+    mutated = build_in(copy / "build-ndebug", TARGET, "-Db_ndebug=true")
+    output = run(mutated, "--seeds", str(CI_SEEDS), "--keep-going", check=False).stdout
+    found = {}
+    for violation, seed in re.findall(r"VIOLATION +(.*)\nrepeat: .* --seed (\d+)", output):
+        if re.search(expected, violation):
+            found[seed] = violation
+        else:
+            print(f"        another violation at seed {seed}: {violation[:160]}", flush=True)
+    if not found:
+        raise RuntimeError(f"survives {CI_SEEDS} seeds")
+    seed, violation = next(iter(found.items()))
+    return seed, f"{len(found)} of {CI_SEEDS} seeds: {violation}"
+
+
 def first_violation(expected, seeds, copy):
     """Returns the seed and its violation."""
-    run("ninja", "-C", copy / "build", TARGET)
-    mutated, first = copy / "build" / TARGET, 1
+    mutated, first = build_in(copy / "build", TARGET), 1
     while first <= seeds:
         output = run(mutated, "--seed", str(first), "--seeds", str(seeds - first + 1), check=False).stdout
         found = re.search(r"(.*)\nrepeat: .* --seed (\d+)", output)
@@ -76,11 +99,10 @@ def failure_of_test(program, case, copy):
     """Only a failed assertion counts, not a timeout or a case that does not exist."""
     build = copy / "build"
     if program.endswith(".py"):
-        run("ninja", "-C", build, "programs")
+        build_in(build, "programs")
         command = [f"PYTHONPATH={copy / 'tests'}", copy / program, build, case]
     else:
-        run("ninja", "-C", build, program)
-        command = [f"CK_RUN_CASE={case}", build / program]
+        command = [f"CK_RUN_CASE={case}", build_in(build, program)]
     output = run("env", *command, check=False).stdout
     found = re.search(rf"(:F:.*|^FAIL: )({case.split('.')[-1]}\b.*)", output, re.MULTILINE)
     if not found:
@@ -116,15 +138,14 @@ def main():
     mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in GRPC_MUTANTS]
+    mutants += [(name, functools.partial(wrong_responses, expected), patches)
+                for name, expected, patches in OWNERSHIP_MUTANTS]
     mutants += [(name, functools.partial(failure_of_test, *test), patches)
                 for name, _, *test, patches in MISSES + STATE_MUTANTS]
     mutants = [mutant for mutant in mutants if any(part in mutant[0] for part in options.names)]
     if not mutants:
         parser.error("no mutant has such a name")
     copy = options.work.resolve()
-    copy_sources(options.root, copy)
-    if not (copy / "build/build.ninja").exists():
-        run("meson", "setup", "-Ddebug=false", "-Doptimization=1", copy / "build", copy)
     found = sum(is_found(*mutant, copy, options) for mutant in mutants)
     print(f"{found} of {len(mutants)} bugs found")
     sys.exit(found < len(mutants))
