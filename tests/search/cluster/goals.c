@@ -53,6 +53,7 @@ static struct {
     {"a range of etcd that breaks off"},
     {"a watch that ends with its token"},
     {"a read from the view of a transaction"},
+    {"a read that waits for its pages"},
     {"a snapshot for etcd"},
     {"a campaign that is won"},
     {"a user without a permission"},

@@ -18,7 +18,7 @@ replaced = [
 # Those that the witness in each daemon sees:
 witnessed = {
   'storaged': ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk', 'quota_update',
-    'result_views_claim', 'storaged_on_install_ended'],
+    'fetch_must_wait', 'page_load_run', 'result_views_claim', 'storaged_on_install_ended'],
   'raftd': ['raftd_flush'],
   'httpd': ['outage_at_turn_end'],
   'etcdd': ['outage_at_turn_end'],

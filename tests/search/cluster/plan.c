@@ -126,6 +126,8 @@ void plan_configure(const char *folder)
         snprintf(machines[i].config_path, sizeof(machines[i].config_path), "%s/n%u.yaml", folder,
                  i);
         machines[i].disk = (struct disk){.free_bytes = DISK_BYTES, .sync_us = plan.sync_us};
+        if (plan.kind == RANDOM_FAULTS && one_in(5))
+            machines[i].pages_per_miss = (unsigned)random_scale(2, 16);
         machines[i].processes_count = DAEMONS + (unsigned)random_below(plan.further_fronts + 1);
     }
     fclose(key);

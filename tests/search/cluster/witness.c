@@ -4,13 +4,16 @@
 #include "storaged/history/recent.h"
 #include "storaged/parts.h"
 #include "storaged/serve/scan/scan.h"
+#include "storaged/store/fetcher.h"
 #include "storaged/store/live_size.h"
 #include "storaged/store/result_views.h"
 #include "storaged/store/verify.h"
 #include "storaged/tree/compact.h"
 #include "storaged/tree/memtable.h"
+#include "storaged/tree/page_loader.h"
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
+#include "tests/search/cluster/machine/scheduler.h"
 #include "tests/search/cluster/verification.h"
 
 WRAP(void, history_add, struct history *history, const struct change *change, struct bytes value)
@@ -68,6 +71,21 @@ WRAP(struct view *, result_views_claim, struct result_views *views, const struct
     if (view)
         goal_reach("a read from the view of a transaction");
     return view;
+}
+
+WRAP(bool, fetch_must_wait, struct fetcher *fetcher, struct fetch *fetch)
+{
+    bool must_wait = __real_fetch_must_wait(fetcher, fetch);
+    if (must_wait)
+        goal_reach("a read that waits for its pages");
+    return must_wait;
+}
+
+/* Other requests and entries overtake the one that waits. */
+WRAP(void, page_load_run, const struct page_load *load)
+{
+    pause_us(random_scale(20, 2 * MS));
+    __real_page_load_run(load);
 }
 
 /* Returns false at a page that cannot be read. */

@@ -47,6 +47,7 @@ struct machine {
     uint64_t cpu_us;        /* after each wait, a thread gets the CPU up to so much later */
     int shared_fd;          /* the memory that the front ends share */
     char config_path[64];
+    unsigned pages_per_miss; /* on average, in the page cache; 0: all pages are cached */
     struct disk disk;
     struct process processes[PROCESSES_MAX];
     unsigned processes_count; /* that the launcher starts */

@@ -138,13 +138,16 @@ REPLACE(int, getrlimit64, int resource, struct rlimit *ret_limit)
 
 REPLACE(int, getrusage, int who, struct rusage *ret_usage)
 {
-    *ret_usage = (struct rusage){0};
+    bool is_cold = running_process()->machine->pages_per_miss;
+    *ret_usage = (struct rusage){.ru_majflt = is_cold ? (long)(now_us / (7 * SECOND)) : 0};
     return 0;
 }
 
 REPLACE(int, mincore, void *address, size_t bytes, unsigned char *is_cached)
 {
-    memset(is_cached, 1, (bytes + 4095) / 4096);
+    unsigned pages_per_miss = running_process()->machine->pages_per_miss;
+    for (size_t i = 0; i < (bytes + 4095) / 4096; i++)
+        is_cached[i] = !pages_per_miss || !one_in(pages_per_miss);
     return 0;
 }
 
