@@ -9,6 +9,7 @@ from search.cluster.grpc_mutants import GRPC_MUTANTS
 from search.cluster.lease_mutants import LEASE_MUTANTS
 from search.cluster.misses import MISSES
 from search.cluster.ownership_mutants import OWNERSHIP_MUTANTS
+from search.cluster.request_mutants import REQUEST_MUTANTS
 from search.cluster.reverted_fixes import REVERTED
 from search.cluster.state_mutants import STATE_MUTANTS
 from search.sim import mutants as raft
@@ -24,7 +25,7 @@ def replaced_texts():
     for file, mutants in watch.MUTANTS.items():
         yield from ((name, [f"httpd/{file}"], text) for name, text, _ in mutants)
     for name, *_, patches in (*REVERTED, *LEASE_MUTANTS, *DURABILITY_MUTANTS, *GRPC_MUTANTS, *OWNERSHIP_MUTANTS,
-                              *MISSES, *STATE_MUTANTS):
+                              *REQUEST_MUTANTS, *MISSES, *STATE_MUTANTS):
         yield from ((name, [file], text) for file, text, _ in patches)
 
 

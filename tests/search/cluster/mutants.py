@@ -21,6 +21,7 @@ from grpc_mutants import GRPC_MUTANTS
 from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
 from misses import MISSES
 from ownership_mutants import OWNERSHIP_MUTANTS
+from request_mutants import REQUEST_MUTANTS
 from reverted_fixes import REVERTED
 from state_mutants import STATE_MUTANTS
 
@@ -138,6 +139,7 @@ def main():
     mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in GRPC_MUTANTS]
+    mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in REQUEST_MUTANTS]
     mutants += [(name, functools.partial(wrong_responses, expected), patches)
                 for name, expected, patches in OWNERSHIP_MUTANTS]
     mutants += [(name, functools.partial(failure_of_test, *test), patches)

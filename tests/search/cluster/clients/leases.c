@@ -115,8 +115,22 @@ static bool is_listed(const struct client *client, const struct lease *lease)
     return false;
 }
 
+static void check_key_list(struct client *client, const char *key)
+{
+    const cJSON *summary = client_parse_lines(client);
+    bool exists = ledger_at(key, number_of(summary, "revision"))->kind == WATCH_PUT;
+    REQUIRE(number_of(summary, "count") == exists &&
+                !strcmp(json_get_text(client->json->child, "key"), exists ? key : ""),
+            "the lease of %s has the keys %s", key, body_of(client));
+}
+
 void lease_inspect(struct client *client, const struct lease *lease, const char *key)
 {
+    if (one_in(4)) {
+        if (ask(client, "200", "GET /kv?lease=%lu&prefix=", lease->id) == 200)
+            check_key_list(client, key);
+        return;
+    }
     if (one_in(3)) {
         if (ask(client, "200", "POST /v3/lease/leases\n\n{}") == 200 && !is_listed(client, lease))
             check_end(lease, now_us);

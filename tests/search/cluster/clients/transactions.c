@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #define DEPTH_MAX 2u
+#define LONG_COMPARES 130u /* so many make storaged queue a read-only transaction */
 #define VALUE_BYTES_MAX 4000u
 
 enum { OF_VERSION, OF_CREATION, OF_CHANGE, OF_VALUE, OF_LEASE, TARGETS };
@@ -101,7 +102,10 @@ static void add_transaction(struct transaction *txn, unsigned depth)
 {
     struct buffer *text = &txn->query.text;
     buffer_printf(text, "{\"compare\":[");
-    for (uint64_t i = random_below(3); i--; buffer_printf(text, "%s", i ? "," : ""))
+    bool is_long = !depth && one_in(16);
+    for (unsigned i = 0; is_long && i < LONG_COMPARES; i++)
+        buffer_printf(text, "{\"key\":\"eA==\"},"); /* "x" is absent */
+    for (uint64_t i = is_long + random_below(3); i--; buffer_printf(text, "%s", i ? "," : ""))
         add_compare(&txn->query);
     for (unsigned branch = 0; branch < 2; branch++) {
         buffer_printf(text, "],\"%s\":[", branch ? "failure" : "success");

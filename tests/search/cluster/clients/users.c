@@ -97,8 +97,9 @@ static void write_key(struct user *user)
              base64(write->value), reads ? "true" : "false");
     if (!is_allowed)
         write_refuse(write);
-    REQUIRE(ask_as_user(user, is_allowed, request) != 200 || write->applied,
-            "the write of %s is lost", user->name);
+    int result = ask_as_user(user, is_allowed, request);
+    REQUIRE(result != 200 || write->applied, "the write of %s is lost", user->name);
+    user->is_in_doubt |= !is_allowed && result == UNKNOWN; /* a later grant would let it through */
 }
 
 static bool lists_name(const struct user *user, const char *field)
@@ -201,18 +202,18 @@ static void change_password(struct user *user)
                   old);
 }
 
-/* A watch shows no write that follows the loss of its permission. */
+/* A watch shows no write that follows the loss of its permission, or that it has never had. */
 static void lose_watch(struct user *user)
 {
     struct client *watch = client_new("user");
     watch->token = user->login;
-    if (!may(user, READ) ||
-        ask_stream(watch, user->has_lost_right ? "200 401" : "200",
+    if (ask_stream(watch, user->has_lost_right ? "200 401" : "200",
                    "POST /v3/watch\n\n{\"create_request\":{" FOLDER "}}") != 200)
         return;
-    change_role(user);
+    if (may(user, READ))
+        change_role(user);
     const char *value = write_of_size(1, 0)->value;
-    if (!user->has_role && ask(as_admin(user), "200", "PUT /kv/u/key\n\n%s", value) == 200) {
+    if (!may(user, READ) && ask(as_admin(user), "200", "PUT /kv/u/key\n\n%s", value) == 200) {
         for (uint64_t until_us = now_us + SECOND; http_continue(&watch->http, until_us);)
             continue;
         char quoted[32];
