@@ -11,6 +11,7 @@ SCANS_WITHOUT_OWNERS = ("storaged/serve/scans.c", "|| session->route.link != fro
 OWNERSHIP_MUTANTS = [
     ("two rounds of gets share the buffer of a reply", "a get of .* returns|is read as", [
         ("httpd/backend/reads/reads.c", "&& !reads->has_round &&", "&&"),
+        ("httpd/backend/reads/reads.c", "|| list.left > batch->count)", ")"),
         ("httpd/backend/reads/reads.c", "struct buffer message;", "struct buffer message, reply;"),
         ("httpd/backend/reads/reads.c", "buffer_append(&batch->reply,", "buffer_append(&batch->reads->reply,"),
         ("httpd/backend/reads/reads.c",
@@ -31,5 +32,6 @@ OWNERSHIP_MUTANTS = [
         ("common/bus/bus_client.c",
          "call->correlation = ++client->correlation_last;",
          "call->correlation = 1 + (uint64_t)(call - client->calls);"),
+        ("httpd/backend/writes/writes.c", "|| list.left > batch->count)", ")"),
     ]),
 ]

@@ -97,11 +97,16 @@ void restarts_aim(struct node *node, bool only_reads)
     pause_us(MS + random_below(2 * ROUND_TRIP_US));
     restart_two(node->machine);
     crowd_grow(&crowd);
-    if (one_in(2)) { /* a held connection also hides the end of its sender */
+    if (one_in(4)) { /* a held connection also hides the end of its sender */
         pause_us(random_scale(1, 100 * MS));
         network_release(node->machine);
     }
     await_return(&crowd);
+    for (uint64_t left = only_reads ? 0 : random_below(4); left;
+         left--) { /* further ids of calls */
+        crowd_grow(&crowd);
+        pause_us(2 * ROUND_TRIP_US);
+    }
     crowd_grow(&crowd);
     pause_us(MS + random_below(ROUND_TRIP_US / 2));
     network_release(node->machine);
@@ -109,19 +114,25 @@ void restarts_aim(struct node *node, bool only_reads)
     crowd_await_end(&crowd);
 }
 
-static void run_phase(unsigned rounds, bool only_reads)
+static void run_round(struct node *node, bool only_reads)
 {
-    for (unsigned round = 0; round < rounds; round++) {
-        restarts_aim(one_in(2) ? latest_leader : random_node(), only_reads);
-        faults_count++;
-        REQUIRE(operator_await_all_ready(now_us + RECOVERY_US),
-                "not all nodes recover from aimed restarts");
-    }
+    restarts_aim(node, only_reads);
+    faults_count++;
+    REQUIRE(operator_await_all_ready(now_us + RECOVERY_US),
+            "not all nodes recover from aimed restarts");
 }
 
+/* Only the leader's storaged sends results to the front ends. The writes stay at one node, so that its old
+ * connections have had as few calls as its new ones. */
 void restarts_run(void)
 {
     crowd_prepare();
-    run_phase(4, true);
-    run_phase(3, false);
+    for (unsigned round = 0; round < 4; round++)
+        run_round(random_node(), true);
+    struct node *node = random_node();
+    for (unsigned round = 0; round < 3; round++) {
+        if (!one_in(4))
+            operator_transfer(node);
+        run_round(node, false);
+    }
 }
