@@ -22,7 +22,8 @@ void plan_choose(uint64_t seed)
         plan.kind == RANDOM_FAULTS && seed % 3 == 0 ? random_scale(64, 128) << 10 : 0;
     plan.aims_restarts = plan.kind == RANDOM_FAULTS && !plan.quota_bytes;
     plan.nodes = one_in(3) ? 4 + (unsigned)random_below(2) : 3;
-    plan.further_fronts = one_in(2) ? 0 : PROCESSES_MAX - DAEMONS;
+    /* The drills expect one response of a node, but each process notices a hang at its own time. */
+    plan.further_fronts = plan.kind == DRILLS || one_in(2) ? 0 : PROCESSES_MAX - DAEMONS;
     plan.has_key = !one_in(3);
     plan.has_tokens = plan.has_key && !one_in(4); /* without the key, no node could join */
     plan.has_users = plan.has_tokens && one_in(2);
