@@ -12,7 +12,7 @@ REQUEST_MUTANTS = [
     ]),
     ("the versions of a key omit its deletes", "the versions of", [
         ("storaged/serve/scan/versions.c", "if (code || change->kind == WATCH_PUT) return code;",
-         "if (code || change->old_revision) return code;"),
+         "if (code || change->revision) return code;"),
     ]),
     ("etcd's Snapshot loses the rest of a large part", "a snapshot is invalid", [
         ("httpd/etcd/snapshot.c", "return part->part_bytes > 0;", "return false;"),
