@@ -3,6 +3,9 @@
 NOT_REFUSED = "REFUSED_STREAM after its head|is refused, but|although it was refused|is applied at|invalid frame"
 
 GRPC_MUTANTS = [
+    ("the GOAWAY of a refusal excludes calls that are being served", NOT_REFUSED, [
+        ("httpd/http/exchange.c", "if (!each->request.is_sent_away && each->id > last_id)", "if (false)"),
+    ]),
     ("the GOAWAY of a drain excludes the last call", NOT_REFUSED, [
         ("httpd/http/http2.c",
          "static void say_goodbye(struct http2 *http2) { "

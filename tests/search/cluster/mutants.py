@@ -138,7 +138,7 @@ def main():
     mutants = [(name, search(expected), patches) for name, _, expected, patches in REVERTED]
     mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
-    mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in GRPC_MUTANTS]
+    mutants += [(name, search(expected), patches) for name, expected, patches in GRPC_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in REQUEST_MUTANTS]
     mutants += [(name, functools.partial(wrong_responses, expected), patches)
                 for name, expected, patches in OWNERSHIP_MUTANTS]

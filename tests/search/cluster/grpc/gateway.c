@@ -262,6 +262,7 @@ static bool attempt(struct http *http, const char *request, const struct grpc_op
     struct call *call = &translation->call;
     struct buffer metadata = {0}, messages = {0};
     *translation = (struct translation){{read_more, close_call}, method_of(request)};
+    REQUIRE(translation->method, "gRPC has no method for %s", request);
     if (!strcmp(translation->method->json_path, range_stream.json_path) && one_in(4))
         translation->method = &range_stream;
     translation->deadline_us = options->has_deadline ? options->until_us : NEVER;
