@@ -486,7 +486,10 @@ struct node *faults_break_one_node(uint64_t settle_us)
     const struct fault *fault = plan.kind == DRILLS ? fault_named("cut pair") : NULL;
     while (!fault || !fault->can_last || (has_damage && fault->run == cut_pair))
         fault = &faults[random_below(COUNT(faults))];
-    struct node *other = inject(fault, node, NEVER)->other;
+    struct injection *injection = inject(fault, node, NEVER);
+    struct node *other = injection->other;
+    /* A leader stays while it has any httpd, so redirected clients would reach the broken one. */
+    injection->hits_all |= plan.redirects;
     pause_us(settle_us);
     if (fault->run != cut_pair)
         return node;
