@@ -68,9 +68,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (!strcmp(field, "grpc-message"))
         snprintf(call->text, sizeof(call->text), "%s", text);
     if (!strcmp(field, "grpc-status")) {
-        REQUIRE(call->status == NO_STATUS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM,
+        REQUIRE(call->coming_status == NO_STATUS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM,
                 "stream %d has a grpc-status before its last field", call->id);
-        call->status = atoi(text);
+        call->coming_status = atoi(text);
     }
     return 0;
 }
@@ -118,6 +118,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     wake(call);
     if (!(frame->hd.flags & NGHTTP2_FLAG_END_STREAM))
         return 0;
+    call->status = call->coming_status;
     REQUIRE(call->status != NO_STATUS, "stream %d ends without a grpc-status", call->id);
     if (!nghttp2_session_get_stream_local_close(session, call->id))
         (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, call->id, NGHTTP2_NO_ERROR);
@@ -370,7 +371,8 @@ void call_start(struct call *call, const struct call_options *options)
     struct channel *channel = choose_channel(options->machine);
     while (!is_ready(channel) && !channel->is_retired && now_us < options->until_us)
         wait_on(channel, options->until_us);
-    *call = (struct call){.socket = channel->socket, .status = NO_STATUS};
+    *call =
+        (struct call){.socket = channel->socket, .status = NO_STATUS, .coming_status = NO_STATUS};
     call->is_refused = !is_ready(channel);
     if (call->is_refused)
         return;

@@ -18,9 +18,10 @@ struct call {
     bool is_slow;   /* it is slow to open its window */
     int64_t window; /* the bytes that the server may still send */
     bool has_head;
-    bool is_refused; /* the call had no effect, and never will */
-    int status;      /* grpc-status, or NO_STATUS */
-    char text[256];  /* grpc-message */
+    bool is_refused;   /* the call had no effect, and never will */
+    int status;        /* grpc-status, or NO_STATUS */
+    int coming_status; /* in a frame that may never be complete */
+    char text[256];    /* grpc-message */
     LIST_ENTRY(call) link;
 };
 
