@@ -40,11 +40,16 @@ static int ask_as_user(const struct user *user, bool is_allowed, const char *req
 {
     struct client *client = user->client;
     int result = 401;
-    client->token = user->login;
-    for (unsigned attempts = 0; result == 401; client->pinned = client->node) {
+    for (unsigned attempts = 0; result == 401;) {
         REQUIRE(attempts++ <= (user->has_lost_right ? REPEATS_MAX : 0), "%s loses its login",
                 user->name);
+        client->token = user->login;
         result = ask(client, is_allowed ? "200 401" : "403 401", "%s", request);
+        client->pinned = client->node;
+        /* etcd's clients now log in again, which waits until a lagging node is current. So does this read. */
+        if (result == 401 && user->has_lost_right &&
+            ask(as_admin(user), "200", "GET /kv/secret") < 0)
+            result = NOT_DONE;
     }
     client->pinned = NULL;
     return result;
