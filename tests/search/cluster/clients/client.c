@@ -206,8 +206,13 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     int result = result_of(client, expected, is_etcd, stays_open || http->is_complete);
     /* A leader whose disk is barely too slow may hand over at any time. */
     bool met_handover = leader != latest_leader && leader->machine->disk.sync_us > plan.sync_us;
-    REQUIRE(result > 0 || client->is_admin || met_handover || is_over_quota(client) ||
-                !must_serve(client->node, client->sent_us) || (!is_patient && now_us >= until_us),
+    /* The history may drop the revision while the transaction is being applied. */
+    bool lost_history =
+        result == UNKNOWN && client->old_revision && may_be_gone(client->old_revision, false);
+    client->old_revision = 0;
+    REQUIRE(result > 0 || client->is_admin || met_handover || lost_history ||
+                is_over_quota(client) || !must_serve(client->node, client->sent_us) ||
+                (!is_patient && now_us >= until_us),
             "n%u does not serve %s with a healthy quorum: %.*s: %d %s", client->node->number,
             client->name, line, text, http->status, body_of(client));
     free(text);

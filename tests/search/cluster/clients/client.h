@@ -19,10 +19,13 @@ struct client {
     bool uses_etcd_port;  /* for all requests */
     struct node *pinned;  /* gets all requests; NULL: any node */
     uint64_t patience_us; /* for the next request only */
-    unsigned
-        grpc_percent;   /* of its requests to /v3/; these may be cancelled until the faults end */
+    /* The next request writes, and also reads this earlier revision; 0: it does not. */
+    uint64_t old_revision;
+    /* Of its requests to /v3/. These may be cancelled until the faults end. */
+    unsigned grpc_percent;
     bool keeps_sending; /* grpc_send follows ask_stream; its patience may become a deadline */
-                        /* The last request, and what was true when it was sent: */
+
+    /* The last request, and what was true when it was sent: */
     struct node *node;
     uint64_t sent_us, sent_revision, shown_revision;
     unsigned epoch;

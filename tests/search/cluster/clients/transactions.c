@@ -238,6 +238,7 @@ static void transact(struct client *client, bool may_write)
     struct transaction txn = {
         {.is_stale = one_in(4)}, first_key, may_write ? MODEL_KEYS : first_key};
     add_transaction(&txn, 0);
+    client->old_revision = txn.next_key > first_key ? txn.query.oldest : 0;
     int result = query_send(&txn.query, client, "txn");
     if (result == 200)
         check_result(&txn, client, txn.next_key > first_key);
