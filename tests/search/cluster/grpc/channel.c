@@ -313,10 +313,12 @@ static void misbehave(struct channel *channel)
         close_channel(channel);
 }
 
-/* A power loss has ended the connection. The keep-alives of a real client would notice that. */
+/* A power loss has ended the connection, or its handshake. The keep-alives of a real client would notice
+ * that, or its repeated SYN. */
 static bool is_dead(const struct stream *socket)
 {
-    return socket->is_connected && socket->peer->is_closed && STAILQ_EMPTY(&socket->peer->sent);
+    return socket->peer->is_closed && STAILQ_EMPTY(&socket->peer->sent) &&
+           (socket->is_connected || STAILQ_EMPTY(&socket->sent));
 }
 
 static struct channel *choose_channel(struct machine *machine)
