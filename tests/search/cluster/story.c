@@ -17,6 +17,7 @@
 #define SETTLE_US MAX(8 * SECOND + 5 * plan.election_us, plan.redirects ? NO_HTTPD_US : 0)
 #define NO_HTTPD_US (13 * SECOND) /* such a leader hands over after 11, with any election_timeout */
 #define CALM_US (10 * SECOND)
+#define SAMPLE_US (5 * SECOND) /* NODE_SAMPLE_MS */
 
 static void require_all_ready(const char *after)
 {
@@ -51,6 +52,8 @@ static void keep_all_nodes_slow(void)
 {
     pause_us(3 * plan.election_us); /* an election may be under way */
     require_all_ready("the faults");
+    if (plan.redirects) /* a leader may yet hand over because its httpd has missed two samples */
+        pause_us(2 * SAMPLE_US);
     bulk_await_end();
     disturbances_run();
     slowness_run();
