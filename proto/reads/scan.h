@@ -1,6 +1,7 @@
 /* httpd reads ranges of keys from storaged. A scan reads from one view of the state and is divided
  * into chunks: SCAN_OPEN starts a scan, and SCAN_NEXT requests the next chunk. Both get a
- * SCAN_CHUNK. SCAN_CLOSE ends the scan with this number early; its reply SCAN_CLOSED is empty.
+ * SCAN_CHUNK. SCAN_CLOSE ends the scan with this number early; its reply SCAN_CLOSED is empty. A call
+ * that still waits for a chunk of that scan then gets NOT_FOUND.
  *
  * If there are more keys than the limit allows, the last record is the key after which another scan
  * can continue, even if keys are only counted.

@@ -274,7 +274,7 @@ static void on_chunk(void *context, unsigned status, struct wire_reader *body)
     }
 }
 
-/* After a restart, storaged would take the number of the scan for that of another one. */
+/* A scan ends with its storaged. One of release 0.9 could even take its number for another scan. */
 static void ask_chunk(struct fetch *fetch)
 {
     struct rpc_options options = {.on_end = on_chunk, .context = fetch, .slot = &fetch->rpc};

@@ -107,4 +107,12 @@ MISSES = [
           "snapshot_wanted_message(consensus_raft(repair->consensus)->terms.last_index));",
           "snapshot_wanted_message(feed_applied_index(repair->feed)));"),
      ]),
+    ("a call for a chunk gets no reply if its scan is closed", None,
+     "tests/unit/storaged/storaged_test_long_reads", "test_long_call_is_answered_if_its_scan_is_closed", [
+         ("storaged/serve/scans.c", "if (session->work.is_queued) answer_status(", "if (false) answer_status("),
+     ]),
+    ("a result in storaged's queue counts as delivered", None,
+     "tests/unit/storaged/storaged_test_answers", "test_answers_behind_a_full_socket_are_left_to_raftd", [
+         ("storaged/serve/answers.c", "&& bus_server_deliver(server, call.front))", ")"),
+     ]),
 ]

@@ -351,6 +351,39 @@ END_TEST
 
 /* ---- callers that leave ---- */
 
+/* etcdd closes the scan of a client that has cancelled. Until the call for its chunk has a reply, that
+ * call delays the ranges of other clients. */
+START_TEST(test_long_call_is_answered_if_its_scan_is_closed)
+{
+    struct answer answers[2];
+    struct buffer body = {0};
+    struct scan_open open = first_job(0, 2);
+    open_with_jobs(1, LONG_ENTRIES);
+    struct bus_client *front = harness_dial_as(&caller.harness, PROTO_ROLE_HTTPD, 9, NULL, NULL);
+    scan_open_encode(&body, &open);
+    harness_call(&caller.harness, front, PROTO_SCAN_OPEN, &body, &answers[0]);
+    HARNESS_UNTIL(&caller.harness, answers[0].is_there);
+    struct wire_reader reply = answer_body(&answers[0], PROTO_SCAN_CHUNK);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &chunk, &records), 0);
+    answer_free(&answers[0]);
+
+    scan_next_encode(&body, &(struct scan_next){chunk.scan, 1});
+    harness_call(&caller.harness, front, PROTO_SCAN_NEXT, &body, &answers[0]);
+    scan_close_encode(&body, chunk.scan);
+    harness_call(&caller.harness, front, PROTO_SCAN_CLOSE, &body, &answers[1]);
+    HARNESS_UNTIL(&caller.harness, answers[1].is_there);
+    ck_assert(answers[0].is_there);
+    reply = answer_body(&answers[0], PROTO_SCAN_CHUNK);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &chunk, &records), 0);
+    ck_assert_uint_eq(chunk.status, PROTO_STATUS_NOT_FOUND);
+    expect_no_work();
+    answer_free(&answers[0]);
+    answer_free(&answers[1]);
+    bus_client_free(front);
+    caller_close(&caller);
+}
+END_TEST
+
 /* A call that waits for its index would open a view that nobody closes. */
 START_TEST(test_long_calls_end_with_their_connection)
 {
@@ -409,4 +442,5 @@ UNIT_MAIN("long_reads", test_long_watches_share_one_search_that_rests_between_ca
           test_long_watch_searches_again_in_a_replaced_store,
           test_long_call_is_answered_in_time_on_a_busy_node, test_long_scans_continue_their_search,
           test_long_scans_continue_to_search_their_time, test_long_calls_end_with_their_connection,
+          test_long_call_is_answered_if_its_scan_is_closed,
           test_long_backups_that_were_forgotten_make_room)
