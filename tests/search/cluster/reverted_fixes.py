@@ -41,7 +41,7 @@ REVERTED = [
     ("a client gets the stored result of another client", "8afdc0fd", "expects 422", [
         ("storaged/store/once.c", "apply->store->version_min >= ONCE_CLIENTS_SINCE ? client : 0);", "0);"),
     ]),
-    ("a backup lacks acknowledged writes", "568c615b", "a backup lacks", [
+    ("a backup lacks acknowledged writes", "568c615b", "a linearizable read", [
         ("httpd/api/backups.c",
          "request->read = &barrier; reads_add(request->front->reads, request);",
          "open_backup(request, false);"),
