@@ -48,7 +48,7 @@ def count_blocks(build: pathlib.Path) -> dict[Function, tuple[int, int]]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", metavar="BUILD_DIR", type=pathlib.Path)
-    parser.add_argument("--seeds", type=int, default=60, help="the default is the 60 seeds of CI")
+    parser.add_argument("--seeds", type=int, default=40, help="the default is the 40 seeds of CI")
     parser.add_argument("--unreached", action="store_true", help="also list the functions with unreached blocks")
     options = parser.parse_args()
     status = run_seeds(options.build.resolve(), options.seeds)

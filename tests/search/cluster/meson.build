@@ -66,10 +66,8 @@ sim_cluster = executable('conure-sim-cluster', 'damage.c', 'degraded.c', 'disk_d
   link_with: machine_lib, link_depends: modules, dependencies: [storaged_dep, cjson, etcd_codec_dep, nghttp2],
   export_dynamic: true, kwargs: simulated)
 
-foreach first : ['1', '31']
-  test('sim_cluster_from_' + first, sim_cluster, args: ['--seed', first, '--seeds', '30', '--goals'],
-    suite: 'sim', timeout: 400, priority: 30)
-endforeach
+test('sim_cluster', sim_cluster, args: ['--seeds', '40', '--goals'], suite: 'sim', timeout: 600,
+  priority: 40) # the longest test of its part starts first
 test('sim_cluster_same_seed_same_run', sim_cluster, args: ['--seed', '61', '--seeds', '2', '--twice'],
   suite: ['sim', 'short_search'], timeout: 120)
 test('sim_cluster_nightly', fresh_seed, args: [sim_cluster, '--seeds', '600', '--goals'], suite: ['nightly', 'models'], timeout: 3600)

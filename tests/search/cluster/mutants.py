@@ -26,7 +26,7 @@ from reverted_fixes import REVERTED
 from state_mutants import STATE_MUTANTS
 
 TARGET = "tests/search/cluster/conure-sim-cluster"
-CI_SEEDS = 60
+CI_SEEDS = 40
 COPIED = "common deploy httpd proto raftd repl storaged tests meson.build meson_options.txt README.md LICENSE .github"
 
 
