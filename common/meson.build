@@ -1,6 +1,7 @@
 common_lib = static_library('common',
   'ballast.c',
   'buffer.c',
+  'cgroup.c',
   'clock.c',
   'cores.c',
   'crc32c.c',

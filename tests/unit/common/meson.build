@@ -19,8 +19,8 @@ foreach name : [
 endforeach
 test('test_curl_ca', executable('test_curl_ca', 'test_curl_ca.c', dependencies: [common_dep, curl, check],
   link_args: '-Wl,--wrap=curl_easy_setopt', implicit_include_directories: false), suite: ['unit', 'common'])
-test('test_memory_limit', executable('test_memory_limit', 'test_memory_limit.c', dependencies: [bus_dep, check],
-  link_args: '-Wl,--wrap=fopen64', implicit_include_directories: false), suite: ['unit', 'common'])
+test('test_cgroup', executable('test_cgroup', 'test_cgroup.c', dependencies: [bus_dep, check],
+  link_args: '-Wl,--wrap=fopen64,--wrap=sched_getaffinity', implicit_include_directories: false), suite: ['unit', 'common'])
 test('test_heap', executable('test_heap', 'test_heap.c', dependencies: [bus_dep, check],
   link_args: '-Wl,--wrap=clock_monotonic_ms,--wrap=clock,--wrap=malloc_trim', implicit_include_directories: false),
   suite: ['unit', 'common'])

@@ -1,17 +1,22 @@
 /* The limits of cgroups, in files that the test makes up. */
 #include "tests/unit/unit.h"
 
+#include "common/cores.h"
 #include "common/memory_limit.h"
 
+#include <sched.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/sysinfo.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define V1(path) ("/sys/fs/cgroup/memory" path)
+#define CPU_V1(path) ("/sys/fs/cgroup/cpu" path)
 #define V2(path) ("/sys/fs/cgroup" path)
 #define GROUPS "/proc/self/cgroup"
+#define MACHINE_CORES 16u
 
 static const char *const *files; /* pairs of a path and a text, and then NULL */
 
@@ -23,6 +28,16 @@ FILE *__wrap_fopen64(const char *path, const char *mode)
         if (!strcmp(file[0], path))
             return fmemopen((void *)file[1], strlen(file[1]), mode);
     return NULL;
+}
+
+int __wrap_sched_getaffinity(pid_t pid, size_t bytes, cpu_set_t *set);
+int __wrap_sched_getaffinity(pid_t pid, size_t bytes, cpu_set_t *set)
+{
+    (void)pid;
+    CPU_ZERO_S(bytes, set);
+    for (unsigned i = 0; i < MACHINE_CORES; i++)
+        CPU_SET_S(i, bytes, set);
+    return 0;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
@@ -109,7 +124,62 @@ START_TEST(test_memory_limit_kills_are_those_of_the_own_group)
 }
 END_TEST
 
-UNIT_MAIN("memory_limit", test_memory_limit_is_that_of_the_machine_without_a_lower_one,
+static int cores_with(const char *const *with)
+{
+    int status;
+    pid_t child = fork();
+    if (!child) {
+        (void)unsetenv(CORES_VARIABLE);
+        files = with;
+        unsigned cores = cores_count();
+        files = (const char *[]){NULL}; /* as in the sandbox */
+        _exit(cores_count() == cores ? (int)cores : 0);
+    }
+    ck_assert_int_eq(waitpid(child, &status, 0), child);
+    return WEXITSTATUS(status);
+}
+
+#define ASSERT_CORES(count, ...)                                                                   \
+    ck_assert_int_eq(cores_with((const char *[]){GROUPS, __VA_ARGS__, NULL}), count)
+
+START_TEST(test_cores_are_the_lowest_quota_of_version_2)
+{
+    const char *groups = "0::/a.slice/b.service\n", *own = V2("/a.slice/b.service/cpu.max"),
+               *parent = V2("/a.slice/cpu.max");
+    ASSERT_CORES(MACHINE_CORES, groups);
+    ASSERT_CORES(MACHINE_CORES, groups, own, "max 100000\n", parent, "3200000 100000\n");
+    ASSERT_CORES(MACHINE_CORES, groups, own, "100000 0\n", parent, "100000\n");
+    ASSERT_CORES(3, groups, own, "300000 100000\n", parent, "400000 100000\n");
+    ASSERT_CORES(2, groups, own, "300000 100000\n", parent, "20000 10000\n");
+    ASSERT_CORES(4, groups, own, "max 100000\n", parent, "350000 100000\n");
+    ASSERT_CORES(3, groups, own, "349000 100000\n");
+    ASSERT_CORES(1, groups, own, "10000 100000\n");
+    ASSERT_CORES(2, "0::/docker/1\n", V2("/cpu.max"), "200000 100000\n");
+    ASSERT_CORES(2, "0::/\n", V2("/cpu.max"), "200000 100000\n");
+}
+END_TEST
+
+static void check_version_1(const char *groups, int cores)
+{
+    ASSERT_CORES(cores, groups, CPU_V1("/a/b/cpu.cfs_quota_us"), "-1\n",
+                 CPU_V1("/a/b/cpu.cfs_period_us"), "100000\n", CPU_V1("/a/cpu.cfs_quota_us"),
+                 "150000\n", CPU_V1("/a/cpu.cfs_period_us"), "50000\n");
+}
+
+START_TEST(test_cores_are_the_lowest_quota_of_version_1)
+{
+    check_version_1("4:cpu,cpuacct:/a/b\n0::/\n", 3);
+    check_version_1("5:cpuset:/\n4:cpuacct,cpu:/a/b\n", 3);
+    check_version_1("4:cpu:/a\n", 3);
+    check_version_1("5:cpuset:/a/b\n4:cpuacct:/a/b\n3:cpu:/\nnonsense\n2:cpu\n", MACHINE_CORES);
+    ASSERT_CORES(2, "4:cpu,cpuacct:/docker/1\n", CPU_V1("/cpu.cfs_quota_us"), "200000\n",
+                 CPU_V1("/cpu.cfs_period_us"), "100000\n");
+}
+END_TEST
+
+UNIT_MAIN("cgroup", test_cores_are_the_lowest_quota_of_version_2,
+          test_cores_are_the_lowest_quota_of_version_1,
+          test_memory_limit_is_that_of_the_machine_without_a_lower_one,
           test_memory_limit_is_the_lowest_of_version_2,
           test_memory_limit_is_the_lowest_of_version_1,
           test_memory_limit_of_a_container_is_at_the_top,
