@@ -282,6 +282,8 @@
 #define HTTPD_SCAN_PACE_MS 10u
 /* The same for the ranges of etcd. Their clients read all records of a kind and wait for the last one. */
 #define ETCD_RANGE_PACE_MS 1u
+/* That is about 260 MB/s. From so many cores on, writes have their own, and ranges do not wait. */
+#define ETCD_RANGE_UNPACED_CORES_MIN 4u
 
 /* While memory is spare, so much of a range of etcd is read in one pass. The rest is measured first, and
  * read again while it is sent. A message of RangeStream stays below what clients accept by default. */

@@ -2,6 +2,7 @@
 
 #include "common/bus/bus.h"
 #include "common/clock.h"
+#include "common/cores.h"
 #include "common/logger.h"
 #include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/pulse.h"
@@ -56,7 +57,7 @@ static const struct rpc_row rows[] = {
     {STORAGED(STORE_STATUS, STORE_STATUS_OK),           1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(SCAN_CLOSE, SCAN_CLOSED),                 1,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS},
     {DATA(SCAN_NEXT, SCAN_CHUNK),                       2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = HTTPD_SCAN_PACE_MS},
-    {DATA(SCAN_NEXT, SCAN_CHUNK),                       2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .class = RPC_LINEAGE, .pace_ms = ETCD_RANGE_PACE_MS},
+    {DATA(SCAN_NEXT, SCAN_CHUNK),                       2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .class = RPC_LINEAGE, .pace_ms = ETCD_RANGE_PACE_MS, .unpaced_cores = ETCD_RANGE_UNPACED_CORES_MIN},
     {DATA(SCAN_OPEN, SCAN_CHUNK),                       HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
     {DATA(SCAN_OPEN, SCAN_CHUNK),                       HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LINEAGE},
     {DATA(SCAN_OPEN, SCAN_CHUNK),                       2,                          GIVEN,                    READS, .class = RPC_TIME},
@@ -373,7 +374,8 @@ static bool send_now(struct rpc *rpc, struct buffer *body)
     while (plain->class != RPC_PLAIN)
         plain--;
     share_own()->figures.backend_calls[plain - rows]++;
-    queue->pace_end_ms = loop_now_ms(front->loop) + row->pace_ms;
+    if (!row->unpaced_cores || cores_count() < row->unpaced_cores)
+        queue->pace_end_ms = loop_now_ms(front->loop) + row->pace_ms;
     if (row->pace_factor)
         queue->sent_us = clock_monotonic_us();
     if (needs_pulse(row))

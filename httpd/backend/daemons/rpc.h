@@ -77,16 +77,17 @@ void rpcs_at_turn_end(struct front *front);
 struct rpc_row {
     uint16_t call, reply; /* messages */
     enum upstream_peer peer;
-    bool has_data;        /* the reply is discarded while the store is known to be wrong */
-    unsigned calls_max;   /* in flight */
-    unsigned ms_max;      /* until the reply; 0: rpc_options has the time */
-    bool changes;         /* without a reply, it is unknown what was done */
-    bool is_poll;         /* a long poll */
-    bool is_status;       /* raftd reports on itself, so the call waits for no restart */
-    bool needs_store;     /* the leader passes it on to its storaged, and would wait for that */
-    bool is_idempotent;   /* and so short that the call keeps its body */
-    unsigned pace_ms;     /* while writes wait for their results, only one is sent in this time */
-    unsigned pace_factor; /* shortens that to so many times the duration of the last one; 0: no */
+    bool has_data;          /* the reply is discarded while the store is known to be wrong */
+    unsigned calls_max;     /* in flight */
+    unsigned ms_max;        /* until the reply; 0: rpc_options has the time */
+    bool changes;           /* without a reply, it is unknown what was done */
+    bool is_poll;           /* a long poll */
+    bool is_status;         /* raftd reports on itself, so the call waits for no restart */
+    bool needs_store;       /* the leader passes it on to its storaged, and would wait for that */
+    bool is_idempotent;     /* and so short that the call keeps its body */
+    unsigned pace_ms;       /* while writes wait for their results, only one is sent in this time */
+    unsigned pace_factor;   /* shortens that to so many times the duration of the last one; 0: no */
+    unsigned unpaced_cores; /* lifts that limit from so many cores on; 0: never */
     unsigned busy_ms;   /* if the reply begins with BUSY, the call is sent again after this time */
     uint16_t counts_as; /* a call whose queue and limit it shares; 0: it has its own */
     enum rpc_class class; /* the rows of other classes follow the plain one */

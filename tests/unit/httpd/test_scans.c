@@ -5,6 +5,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
+#include "common/cores.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/parts.h"
 #include "httpd/http/limits.h"
@@ -19,6 +20,13 @@
 #include <unistd.h>
 
 static struct fixture fixture;
+static unsigned cores = 2;
+
+/* Replaces common/cores.c. */
+unsigned cores_count(void)
+{
+    return cores;
+}
 
 /* ---- storaged: answers with `chunks` chunks of `records` records each ---- */
 
@@ -456,6 +464,41 @@ START_TEST(test_scans_yield_to_writes)
 }
 END_TEST
 
+/* A scan requests so many further chunks beside a pending write while the clock stands
+ * still. With leases, it makes the same calls as a range of etcd. */
+static void check_unpaced_chunks(unsigned with_cores, const char *query, unsigned expected)
+{
+    char text[128];
+    cores = with_cores;
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    play(12, 1);
+    fixture.silent = true;
+    int writer =
+        fixture_send(&fixture, "PUT /kv?key=k&value=v HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    clock_stop_after_ms(0);
+    snprintf(text, sizeof(text),
+             "GET /kv?prefix=k&stale=true%s HTTP/1.1\r\nHost: localhost\r\n\r\n", query);
+    int reader = fixture_begin(&fixture, text);
+    WAIT_UNTIL(store.nexts >= expected, loop_turn(fixture.front.loop, 1));
+    for (unsigned turns = 0; turns < 50; turns++)
+        loop_turn(fixture.front.loop, 1);
+    ck_assert_uint_eq(store.nexts, expected);
+    clock_resume();
+    WAIT_UNTIL(store.nexts == 11, loop_turn(fixture.front.loop, 1));
+    fixture_end_raftd(&fixture); /* the write is answered: unknown */
+    (void)close(reader);
+    (void)close(writer);
+    fixture_close(&fixture);
+}
+
+START_TEST(test_scans_of_etcd_yield_to_writes_only_on_small_machines)
+{
+    check_unpaced_chunks(3, "&leases=true", 1);
+    check_unpaced_chunks(4, "&leases=true", 11);
+    check_unpaced_chunks(4, "", 1);
+}
+END_TEST
+
 /* A fast machine fills the client's socket in one turn, and the rest waits in that of the server. */
 static int unread_bytes(int fd)
 {
@@ -558,4 +601,5 @@ UNIT_MAIN("scans", test_scans_need_no_other_event_to_disconnect_the_slowest_clie
           test_scans_that_find_nothing_end_when_the_client_leaves,
           test_scans_end_when_the_client_may_not_read_any_more,
           test_scans_large_values_are_complete, test_scans_yield_to_writes,
+          test_scans_of_etcd_yield_to_writes_only_on_small_machines,
           test_scans_continue_after_the_requests_of_others)
