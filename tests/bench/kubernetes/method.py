@@ -13,6 +13,7 @@ Run = Row = dict[str, Any]
 SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
           "small": {"nodes": 1, "tls": False, "objects": 5_000},
           "large": {"nodes": 1, "tls": False, "objects": 5_000},
+          "relist": {"nodes": 1, "tls": True, "objects": 30_000},
           "cold": {"nodes": 1, "tls": False, "objects": 200_000},
           "quiet": {"nodes": 3, "tls": True, "objects": 2_000},
           "files": {"nodes": 1, "tls": False, "objects": 50_000},
@@ -24,6 +25,7 @@ VALUES = [*({"bytes": size, "pods": False} for size in (100, 1_000, 2_100, 5_000
           {"bytes": 4_900, "pods": True}]
 DATA_BYTES = 30_000_000  # limits the number of its larger objects
 SHORT_HISTORY = "64KiB"  # of its store "short", a second ConureDB
+RELISTS = 3  # in each round of the setup relist
 LEAST = {"rounds": 5, "seconds": 2, "cold_rounds": 3, "cold_seconds": 15, "warm_seconds": 5, "quiet_seconds": 10,
          "large_rounds": 3, "large_seconds": 1}
 # The options that a published run does not have.

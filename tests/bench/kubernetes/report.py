@@ -61,11 +61,18 @@ def lines(row: Row) -> str:
 
 
 def comparison(run: Run, peer: str) -> Iterator[str]:
-    """The ratios to one peer. A workload is slower if it lost every round, and may be so if it lost most."""
+    """The ratios to one peer. A workload is slower if it lost every round, and may be so if it lost most.
+    Requests at a fixed rate have no throughput, so their median latency stands in its place."""
     for row in run["rows"]:
-        if all("per_second" in row["stores"].get(store, {}) for store in ("conure", peer)):
+        ours, theirs = (row["stores"].get(store, {}) for store in ("conure", peer))
+        if "per_second" in ours and "per_second" in theirs:
             median, _, high = method.spread(ratios := method.ratios(row, peer))
             verdict = "SLOWER in every round" if high < 1 else "slower in most rounds" if median < 1 else ""
-            costs = "".join(f"{text} {cell(method.ratios(row, peer, name)):18}" for name, text in COMPARED.items()
-                            if all(row["stores"][peer].get(name, [0])))
-            yield f"    {row['setup']:9}{row['workload']:51}{cell(ratios):18}{costs}{verdict}".rstrip()
+            first = cell(ratios)
+        elif "p50_ms" in ours and "p50_ms" in theirs:
+            first, verdict = f"median {cell(method.ratios(row, peer, 'p50_ms'))} ", ""
+        else:
+            continue
+        costs = "".join(f"{text} {cell(method.ratios(row, peer, name)):18}" for name, text in COMPARED.items()
+                        if all(theirs.get(name, [0])))
+        yield f"    {row['setup']:9}{row['workload']:51}{first:18}{costs}{verdict}".rstrip()

@@ -132,11 +132,12 @@ class Benchmark:
         return figures | {"cpu_us": figures["cpu_s"] * 1e6 / figures["operations"]}
 
     @contextlib.contextmanager
-    def filled(self, names: list[str], setup: Figures, fill: str = "fill") -> Iterator[dict[Cluster, Figures]]:
+    def filled(self, names: list[str], setup: Figures, fill: str = "fill",
+               **more: Any) -> Iterator[dict[Cluster, Figures]]:
         """New stores, and what each contains."""
         self.operations.clear()
         with contextlib.ExitStack() as stack:
-            contents, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites}
+            contents, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites, **more}
             for name in names:
                 store = stack.enter_context(self.running(name, setup))
                 revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, fill, **sizes)
@@ -202,6 +203,26 @@ class Benchmark:
                 yield from self.large_part(setup | {"tls": tls, "estimate": True}, links, self.estimate_turns)
             if options.large_part != "estimate" and (not tls or options.tls or can_check):
                 yield from self.large_part(setup | {"tls": tls}, links, self.measured_turns)
+
+    def beside_lists(self, store: Cluster, contents: Figures) -> dict[str, Figures]:
+        """The lists, and each kind of small request. The CPU time of a list includes the requests beside it."""
+        if "error" in contents:
+            return {"list": {"error": f"filling: {contents['error']}"}}
+        processes.warm(store)
+        for lists in 1, method.RELISTS:  # the first opens the connections, and lets the heaps grow
+            figures = self.client.run(store, "relist", operations=lists, patience=self.options.patience, **contents)
+            if "error" in figures:
+                return {"list": figures}
+        processes.wait_until_written(store)
+        return {"list": figures | {"cpu_us": figures["cpu_s"] * 1e6 / lists}, **figures["small"]}
+
+    def relist(self, setup: Figures) -> Iterator[Row]:
+        names, rounds = self.databases + ["previous"] * bool(self.options.previous), Rounds()
+        for number in range(self.options.rounds):
+            with self.filled(method.order(names, number), setup, "scatter", pods=True) as contents:
+                say(f"round {number + 1}")
+                rounds.take_turns([*contents], lambda store: self.beside_lists(store, contents[store]))
+        yield from rounds.rows()
 
     def after_reboot(self, store: Cluster, objects: int) -> dict[str, Figures]:
         """One cold start, and then the same load with a warm page cache."""
@@ -305,7 +326,7 @@ class Benchmark:
             setup = {"setup": name} | method.SETUPS[name] | {key: to for key, to in changes.items() if to is not None}
             say(f"{name}: {page.title(setup)}")
             special = {"cold": self.reboots, "quiet": self.quiet, "files": self.files, "mixed": self.mixed,
-                       "large": self.large}
+                       "large": self.large, "relist": self.relist}
             with contextlib.closing(special.get(name, self.closed_loop)(setup)) as rows:
                 yield from (setup | row for row in rows)
 

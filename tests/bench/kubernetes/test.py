@@ -51,6 +51,8 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     rows = run("--setups small large --large-part measured --large-rounds 1 --large-seconds 0.05 --connections 1 "
                "--stores conure --pods")
     assert len(rows) >= 10 + 11, rows
+    rows = run("--setups relist")
+    assert len(rows) == 7 and all(row["stores"]["conure"]["p50_ms"][0] > 0 for row in rows), rows
     mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")
     assert all(step["events"] == 3 * step["writes"] > 0 for step in mixed["stores"]["conure"]["steps"]
                if "overload" not in step), mixed
@@ -91,6 +93,8 @@ def test_updates_beside_lists(build: str, folder: pathlib.Path) -> None:
         figures = beside(OBJECTS)
         assert 1000 < figures["listed_s"] < 1200 and figures["max_ms"] >= figures["p99_ms"] > 0, figures
         assert "instead of" in beside(OBJECTS + 100)["error"]
+        assert "another value" in client.run(store, "relist", objects=OBJECTS, operations=1, patience=120,
+                                             pods=True)["error"]
 
 
 def test_failures(build: str, folder: pathlib.Path) -> None:

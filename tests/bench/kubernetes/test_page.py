@@ -93,6 +93,11 @@ class Statistics(unittest.TestCase):
                          "small get 0.85 (0.80–0.90) CPU 1.25 (1.00–1.50) etcdd 0.50 (0.50–0.50) "
                          "SLOWER in every round")
 
+    def test_comparison_at_a_fixed_rate(self):
+        stores = {"conure": {"p50_ms": [1], "p99_ms": [9]}, "previous": {"p50_ms": [2], "p99_ms": [3]}}
+        line, = report.comparison({"rows": [{"setup": "relist", "workload": "pod get", "stores": stores}]}, "previous")
+        self.assertEqual(" ".join(line.split()), "relist pod get median 0.50 (0.50–0.50) p99 3.00 (3.00–3.00)")
+
     def test_busiest_thread(self):
         """It need not be in the busiest program, nor have existed at the start."""
         before = {("conure-etcdd", ""): 10, ("conure-etcdd", "1"): 9, ("conure-storaged", ""): 0}

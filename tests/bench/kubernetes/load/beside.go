@@ -49,32 +49,42 @@ func listFrom(ctx context.Context, client *etcd.Client, all, first int, listed *
 	for each := first; each < objects.Namespaces; each++ {
 		count += objects.CountIn(each, all)
 	}
-	return readPages(ctx, client, objects.Namespace(first), etcd.GetPrefixRangeEnd(objects.Prefix), 0, count,
+	return readPages(ctx, client, objects.Namespace(first), etcd.GetPrefixRangeEnd(objects.Prefix), 0, count, pageObjects,
 		func(object *mvccpb.KeyValue) error { listed.Add(1); return checkScattered(object) })
 }
 
-// pace sends updates until `running` ends. It waits for those in flight, because they may be the slowest.
-func pace(ctx, running context.Context, client *etcd.Client) (latencies []time.Duration, failure error) {
+// pace starts so many requests a second until `running` ends. It waits for those in flight, because they may be the slowest.
+func pace(running context.Context, rate int, request func(i int, due time.Time) error) (
+	latencies []time.Duration, failure error) {
 	var all sync.WaitGroup
 	var reporting sync.Mutex
-	for i, due := 0, time.Now(); pause(running, time.Until(due)) == nil; i, due = i+1, due.Add(time.Second/updatedKeys) {
+	interval := time.Second / time.Duration(rate)
+	for i, due := 0, time.Now(); pause(running, time.Until(due)) == nil; i, due = i+1, due.Add(interval) {
 		all.Add(1)
-		go func(key string, due time.Time) {
+		go func(i int, due time.Time) {
 			defer all.Done()
-			exists := etcd.Compare(etcd.ModRevision(key), ">", 0)
-			response, err := client.Txn(ctx).If(exists).Then(etcd.OpPut(key, leases.value(0))).Commit()
-			if err == nil && !response.Succeeded {
-				err = wrong("%q is missing", key)
-			}
+			err := request(i, due)
 			reporting.Lock()
 			defer reporting.Unlock()
 			if latencies = append(latencies, time.Since(due)); err != nil {
 				failure = err
 			}
-		}(leases.key(i%updatedKeys), due)
+		}(i, due)
 	}
 	all.Wait()
 	return
+}
+
+// overwrite is a transaction with one comparison and one put, like the API server's update. It returns the revision.
+func overwrite(ctx context.Context, client *etcd.Client, key, value string) (int64, error) {
+	response, err := client.Txn(ctx).If(etcd.Compare(etcd.ModRevision(key), ">", 0)).Then(etcd.OpPut(key, value)).Commit()
+	if err != nil {
+		return 0, err
+	}
+	if !response.Succeeded {
+		return 0, wrong("%q is missing", key)
+	}
+	return response.Header.Revision, nil
 }
 
 // beside runs for the given time. With c.Started, it also runs until the first client has a complete list.
@@ -87,7 +97,10 @@ func beside(c command) (result, error) {
 	var latencies []time.Duration
 	figures, start := result{}, time.Now()
 	tasks := []func(*etcd.Client) error{func(client *etcd.Client) (err error) {
-		latencies, err = pace(ctx, running, client)
+		latencies, err = pace(running, updatedKeys, func(i int, _ time.Time) error {
+			_, err := overwrite(ctx, client, leases.key(i%updatedKeys), leases.value(0))
+			return err
+		})
 		return err
 	}, func(*etcd.Client) error {
 		for time.Since(start) < c.duration() || c.Started > 0 && complete.Load() == 0 {

@@ -47,6 +47,7 @@ var commands = map[string]func(command) (result, error){
 	"mixed":      mixed,
 	"scatter":    scatter,
 	"beside":     beside,
+	"relist":     relist,
 }
 
 // errWrong marks a wrong response, as opposed to a late or a missing one.

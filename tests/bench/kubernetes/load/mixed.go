@@ -20,6 +20,7 @@ const (
 	writers      = 2048        // for each kind; far more than a store within the latency limit keeps busy
 	hopeless     = time.Second // a step ends early if a write cannot even be sent for so long
 	deliveryTime = 30 * time.Second
+	stride       = 1_000_003 // a prime, so that successive writes are scattered and reach all objects
 )
 
 type kind struct {
@@ -98,7 +99,6 @@ func (t *traffic) write(ctx context.Context, number int, due time.Duration) erro
 }
 
 func (t *traffic) send(ctx context.Context, nodes int, start, duration time.Duration) error {
-	const stride = 1_000_003 // a prime, so that successive writes are scattered and reach all objects
 	interval := t.period / time.Duration(nodes)
 	count := int(duration/interval) + 1
 	queue := make(chan int, count)
@@ -216,7 +216,7 @@ func mixed(c command) (result, error) {
 		func() error {
 			time.Sleep(c.duration() / 8)
 			count := len(all[1].revisions)
-			return readPages(ctx, client, pods.prefix, pods.key(count), 0, count, pods.check)
+			return readPages(ctx, client, pods.prefix, pods.key(count), 0, count, pageObjects, pods.check)
 		},
 		func() error {
 			time.Sleep(c.duration() / 2)
