@@ -1,7 +1,7 @@
 """What the performance page promises: the setups, the least rounds and durations, and the statistics.
 
 A run is {"about": ..., "rows": [...]}. A row has a setup, a workload and, for each store, a list for each figure, with
-one value for each round. A store that has failed also has "error".
+one value for each round. A store that has failed also has "error". "about" lists the setups that are "unfinished".
 """
 import json
 import pathlib
@@ -69,10 +69,15 @@ def ratios(row: Row, peer: str = "etcd", figure: str = "per_second") -> list[flo
     return [a / b for a, b in zip(ours, theirs)]
 
 
-def errors(row: Row) -> Iterator[str]:
-    for store, figures in row["stores"].items():
-        if "error" in figures:
-            yield f"{row['setup']}, {row['workload']}: {store} has failed: {figures['error']}"
+def failures(run: Run) -> Iterator[str]:
+    about = run["about"]
+    for setup in about["options"]["setups"]:
+        if setup in about.get("later", {}).get(setup, about).get("unfinished", []):
+            yield f"the setup {setup} has not ended"
+    for row in run["rows"]:
+        for store, figures in row["stores"].items():
+            if "error" in figures:
+                yield f"{row['setup']}, {row['workload']}: {store} has failed: {figures['error']}"
 
 
 def departures(options: dict[str, Any], is_partial: bool = False) -> Iterator[str]:
@@ -96,10 +101,7 @@ def objections(run: Run) -> Iterator[str]:
         yield from departures(about["options"], about is not first)
         if any(about["options"][name] != first["options"][name] for name in LEAST):
             yield "the rounds or durations differ from those of the published run"
-        if "minutes" not in about:
-            yield "the run has not ended"
-    for row in run["rows"]:
-        yield from errors(row)
+    yield from failures(run)
 
 
 def merge(published: Run, partial: Run) -> Run:

@@ -15,6 +15,7 @@ import re
 import sys
 import tempfile
 import time
+import traceback
 from typing import Any, Callable, Iterable, Iterator, Optional
 
 import bursts
@@ -319,16 +320,15 @@ class Benchmark:
                 found[name] = self.search(store)
         yield {"workload": "mixed", "stores": found}
 
-    def rows(self) -> Iterator[Row]:
+    def rows(self, name: str) -> Iterator[Row]:
         options = self.options
         changes = {"nodes": options.nodes, "objects": options.objects, "tls": options.tls and options.tls == "on"}
-        for name in options.setups:
-            setup = {"setup": name} | method.SETUPS[name] | {key: to for key, to in changes.items() if to is not None}
-            say(f"{name}: {page.title(setup)}")
-            special = {"cold": self.reboots, "quiet": self.quiet, "files": self.files, "mixed": self.mixed,
-                       "large": self.large, "relist": self.relist}
-            with contextlib.closing(special.get(name, self.closed_loop)(setup)) as rows:
-                yield from (setup | row for row in rows)
+        setup = {"setup": name} | method.SETUPS[name] | {key: to for key, to in changes.items() if to is not None}
+        say(f"{name}: {page.title(setup)}")
+        special = {"cold": self.reboots, "quiet": self.quiet, "files": self.files, "mixed": self.mixed,
+                   "large": self.large, "relist": self.relist}
+        with contextlib.closing(special.get(name, self.closed_loop)(setup)) as rows:
+            yield from (setup | row for row in rows)
 
 
 def parse() -> argparse.Namespace:
@@ -341,7 +341,8 @@ def parse() -> argparse.Namespace:
     add("--etcd", type=path, help="the program (that of Debian unstable, unpacked into BUILD/installed)")
     add("--previous", type=path, metavar="BUILD", help="another build, which also takes turns in the warm setups")
     add("--publish", action="store_true", help="write the performance page, its chart and the README's figures")
-    add("--partial", action="store_true", help="with --publish: keep the published rows of all other setups")
+    add("--partial", type=path, nargs="?", const=ROOT / page.DATA, metavar="FILE",
+        help="keep the rows of all other setups from this earlier run (the published one)")
     add("--results", type=path, metavar="FILE", help="measure nothing, and use this earlier run")
     add("--stores", nargs="+", choices=("conure", "etcd", "ceiling"), default=["conure", "etcd"])
     add("--setups", nargs="+", choices=method.SETUPS, default=method.PUBLISHED)
@@ -382,7 +383,7 @@ def parse() -> argparse.Namespace:
         parser.error("the setups cold, files and large have one node: choose other --setups")
     if options.pods and ("ceiling" in options.stores or "mixed" in options.setups):
         parser.error("--pods works neither with the store ceiling nor with the setup mixed")
-    if options.publish and (departures := list(method.departures(vars(options), options.partial))):
+    if options.publish and (departures := list(method.departures(vars(options), bool(options.partial)))):
         parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options
 
@@ -401,13 +402,19 @@ def describe(options: argparse.Namespace) -> dict[str, Any]:
         "options": {name: vars(options)[name] for name in (*method.LEAST, *method.UNCHANGED, "setups", "stores")}}
 
 
-def measure(options: argparse.Namespace) -> Run:
+def measure(options: argparse.Namespace, earlier: Optional[Run]) -> Run:
+    """Saves each row at once, together with those of the earlier run. After a setup has failed, the next follows."""
     into = options.into or options.build / "bench"
     into.mkdir(parents=True, exist_ok=True)
     if "etcd" in options.stores:
         options.etcd = options.etcd or debian_etcd.install(options.build)
     run: Run = {"about": describe(options), "rows": []}
     say(json.dumps(run["about"]))
+    unfinished = run["about"]["unfinished"] = [*options.setups]
+
+    def save() -> None:
+        run["about"]["minutes"] = round((time.monotonic() - START) / 60, 1)
+        method.save(method.merge(earlier, run) if earlier else run, into / "kubernetes.json")
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubernetes-", dir=into)))
         throttled = stack.enter_context(cold.throttle(folder)) if "cold" in options.setups else []
@@ -415,30 +422,35 @@ def measure(options: argparse.Namespace) -> Run:
         stack.callback(benchmark.client.close)
         if not benchmark.workloads:
             sys.exit(f"no workload has {options.only!r} in its name")
-        for row in stack.enter_context(contextlib.closing(benchmark.rows())):
-            run["rows"].append(row)
-            method.save(run, into / "kubernetes.json")
-            say(report.lines(row))
-        run["about"]["minutes"] = round((time.monotonic() - START) / 60, 1)
-        method.save(run, into / "kubernetes.json")
+        for setup in options.setups:
+            try:
+                with contextlib.closing(benchmark.rows(setup)) as rows:
+                    for row in rows:
+                        run["rows"].append(row)
+                        save()
+                        say(report.lines(row))
+                unfinished.remove(setup)
+            except Exception:
+                traceback.print_exc()
+                benchmark.client.close()
+            save()
     return run
 
 
 def main() -> int:
     options = parse()
-    run = json.loads(options.results.read_text()) if options.results else measure(options)
+    earlier = json.loads(options.partial.read_text()) if options.partial else None
+    run = json.loads(options.results.read_text()) if options.results else measure(options, earlier)
     for peer in ("etcd", "ceiling", "previous"):
         if lines := list(report.comparison(run, peer)):
             print(f"\nThroughput, CPU time per request, p99 and peak anonymous memory, divided by those of {peer} "
                   + run["about"].get(peer, ""), *lines, sep="\n")
-    problems = [error for row in run["rows"] for error in method.errors(row)]
+    problems = [*method.failures(run)]
     if not problems:
         for text in large_tables.for_terminal(run):
             print("", text.replace("<br>", " "), sep="\n")
     if options.publish:
-        if options.partial:
-            run = method.merge(json.loads((ROOT / page.DATA).read_text()), run)
-        problems = page.publish(run, ROOT)
+        problems = page.publish(method.merge(earlier, run) if earlier else run, ROOT)
         written = " ".join((page.PAGE, page.CHART, page.README, page.TABLES, page.DATA))
         print("\nThe page is unchanged:" if problems else f"\nWrote {written}")
     for problem in problems:

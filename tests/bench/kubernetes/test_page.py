@@ -215,7 +215,7 @@ class Writer(unittest.TestCase):
                    {"quiet_seconds": 9}, {"large_rounds": 2}, {"connections": 1}, {"large_part": "estimate"},
                    {"cpus": "0"}, {"pods": True}]
         changes = [*(lambda run, each=each: run["about"]["options"].update(each) for each in options),
-                   lambda run: run["about"].pop("minutes"),
+                   lambda run: run["about"].update(unfinished=["cold"]),
                    lambda run: run["rows"][1]["stores"]["etcd"].update(error="timed out")]
         for change in changes:
             change(run := made_up())
@@ -235,6 +235,14 @@ class Writer(unittest.TestCase):
                      "| cold: objects listed per second | 777 ", "| get | 300<br>"):
             self.assertIn(text, self.files()[page.PAGE] + self.files()[page.TABLES])
         self.assertEqual(len(json.loads(self.files()[page.DATA])["rows"]), len(self.made_up["rows"]))
+
+    def test_partial_run_completes_an_unfinished_one(self):
+        rest = {"about": made_up()["about"], "rows": [each for each in self.made_up["rows"] if each["setup"] == "cold"]}
+        rest["about"]["options"]["setups"] = self.made_up["about"]["unfinished"] = ["cold"]
+        self.assertEqual([*method.objections(self.made_up)], ["the setup cold has not ended"])
+        self.assertEqual([*method.objections(method.merge(self.made_up, rest))], [])
+        rest["about"]["unfinished"] = ["cold"]
+        self.assertEqual([*method.objections(method.merge(self.made_up, rest))], ["the setup cold has not ended"])
 
     def test_manual_shows_the_published_run(self):
         run = json.loads((ROOT / page.DATA).read_text())
