@@ -1,5 +1,4 @@
 """Publishes a run: the marked parts of the README, the performance page and RESULTS.md, the chart, and the data."""
-import collections
 import pathlib
 import re
 import statistics
@@ -9,6 +8,7 @@ import chart
 import estimate
 import large_tables
 import method
+import verdict
 from method import Row, Run
 from report import cell, number
 from tables import STORES, cells, lead, median, ratio, rows_of, table
@@ -24,10 +24,7 @@ COLD = (("cold", "ready_s", "from the start until ready, s"),
 QUIET = tuple((phase, name, title) for phase in ("idle", "ten writes a second") for name, title in (
     ("cpu_percent", "CPU, % of a core"), ("wakeups", "wake-ups per second"), ("pss_mib", "memory, MiB"),
     ("daily_gb", "written to disk, GB per day"), ("flushes", "disk flushes per second")))
-PLAIN_WORDS = {"one namespace": "lists", "get": "single reads", "100 gets in a transaction": "many reads at once",
-               "get 500 KB": "reading large values", "compare-and-swap": "compare-and-swap",
-               "put with prev_kv": "single writes", "100 puts in a transaction": "many writes at once",
-               "put 500 KB": "writing large values"}
+INLINE = ("reads",)  # parts within a line
 PHASES = {"cold": COLD, "quiet": QUIET}
 
 
@@ -80,16 +77,6 @@ def span(values: Iterable[float]) -> str:
     return f"{number(low)} to {number(high)}"
 
 
-def weak_workloads(rows: list[Row]) -> str:
-    """Those that lose with most kinds of connections, in plain words."""
-    ratios = collections.defaultdict(list)
-    for row in rows:
-        ratios[row["workload"].split(";")[0]].append(estimate.ratio(row))
-    names = [PLAIN_WORDS[name] for name, each in ratios.items() if statistics.median(each) < 1]
-    listed = " and ".join(filter(None, [", ".join(names[:-1]), *names[-1:]]))
-    return f" **etcd is then probably faster at {listed}.**" if names else ""
-
-
 def summary(run: Run) -> str:
     """The setup large may have its own run, with another etcd."""
     about = run["about"]
@@ -102,9 +89,10 @@ def summary(run: Run) -> str:
         f"Kubernetes' requests per second, as a multiple of etcd {about['etcd']}'s ([method]({PAGE})):\n",
         f"- **Measured** on {about['machine'].split(' (')[0]}: {cluster} with three nodes and TLS, and {small} with "
         f"one node, as the median of their workloads. The weakest of all, including large requests, has "
-        f"{number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))}.",
+        f"{number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))}."
+        f"{verdict.measured(run)}",
         f"- **Estimated** for {estimate.CORES} cores, from CPU time{against}: {writes} for writes, and {reads} for "
-        f"reads.{weak_workloads(estimated)}"])
+        f"reads.{verdict.estimated(run)}"])
 
 
 def versions(about: Row) -> str:
@@ -123,6 +111,7 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
                f"{options['cold_rounds']}. `{DATA}` has every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
         "estimate": large_tables.ratios(run),
+        "reads": verdict.estimated_reads(run),
         "files": files_table(rows_of(run, "files")),
     }, TABLES: {
         **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
@@ -136,8 +125,8 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
 
 
 def replace(text: str, name: str, part: str) -> str:
-    begin, end = f"<!-- begin {name} -->\n", f"<!-- end {name} -->"
-    text, count = re.subn(f"{begin}.*?{end}", lambda _: f"{begin}{part}\n{end}", text, flags=re.S)
+    begin, end = f"<!-- begin {name} -->", f"<!-- end {name} -->"
+    text, count = re.subn(f"{begin}.*?{end}", lambda _: f"{begin}{part}{end}", text, flags=re.S)
     if count != 1:
         raise ValueError(f"{count} parts are marked as {name!r}")
     return text
@@ -150,7 +139,8 @@ def render(run: Run, root: pathlib.Path) -> dict[str, str]:
     for file, marked in parts(run).items():
         texts[file] = (root / file).read_text(encoding="utf-8")
         for name, part in marked.items():
-            texts[file] = replace(texts[file], name, part if file == README else f"\n{part}\n")
+            margin = "" if name in INLINE else "\n" if file == README else "\n\n"
+            texts[file] = replace(texts[file], name, f"{margin}{part}{margin}")
     return texts
 
 

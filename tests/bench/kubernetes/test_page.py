@@ -3,6 +3,7 @@
 import argparse
 import collections
 import contextlib
+import itertools
 import json
 import pathlib
 import shutil
@@ -17,6 +18,7 @@ import page
 import processes
 import report
 import stages
+import verdict
 from run import ROOT, Benchmark
 
 
@@ -194,14 +196,30 @@ class Writer(unittest.TestCase):
                      "| ten writes a second: written to disk, GB per day | 2 of 5 | 8.00 | 30.0 |"):
             self.assertIn(line, lines)
 
-    def test_summary_names_the_losses_on_large_machines(self):
-        self.assertEqual(page.summary(self.made_up).splitlines()[-1], "- **Estimated** for 8 cores, from CPU time: "
-                         "3.00 to 3.00 for writes, and 0.75 to 1.50 for reads.")
-        for name in "get", "one namespace", "get 500 KB":
-            self.made_up["rows"].append(estimated(f"{name}; 2", [(20, {"etcdd": 20})], [(80, {"writer": 15})]))
+    def test_summary_names_exactly_the_losses(self):
+        *_, measured, guessed = page.summary(self.made_up).splitlines()
+        self.assertEqual(measured.split("**")[-2], "etcd is faster at list (1 node); and one client's puts and single "
+                         "gets (on one connection without TLS).")
+        self.assertEqual(guessed, "- **Estimated** for 8 cores, from CPU time: 3.00 to 3.00 for writes, and 0.75 to "
+                         "1.50 for reads. **etcd is then probably faster at single gets (with TLS).**")
+        for name, us in ("one namespace", 20), ("get 500 KB", 30), ("compare-and-swap", 15.01):
+            self.made_up["rows"].append(estimated(f"{name}; 1 connection", [(us, {"etcdd": us})],
+                                                  [(80, {"writer": 15})]))
         self.made_up["about"]["later"] = {"large": self.made_up["about"] | {"etcd": "3.6"}}
-        self.assertRegex(page.summary(self.made_up), r"time \(etcd 3.6\): .* \*\*etcd is then probably faster at "
-                         r"single reads, lists and reading large values.\*\*$")
+        self.assertRegex(page.summary(self.made_up), r"time \(etcd 3.6\): .* faster at single gets \(with TLS\); and "
+                         r"lists and gets of 500 KB \(on one connection without TLS\).\*\*$")
+        self.assertIn("is 0.75 for single gets, 0.75 for lists and 0.50 for gets of 500 KB.",
+                      verdict.estimated_reads(self.made_up))
+
+    def test_no_losses(self):
+        run = {"rows": [row("small", "get", [900] * 5)]}
+        self.assertEqual((verdict.measured(run), verdict.estimated(run)), ("", ""))
+        self.assertIn("shows none", verdict.estimated_reads(run))
+
+    def test_each_set_of_links_has_its_own_words(self):
+        sets = [each for size in range(1, 5) for each in itertools.combinations(method.LINKS, size)]
+        self.assertEqual(len({*map(verdict.conditions, sets)}), 15)
+        self.assertEqual(verdict.conditions(method.LINKS[:3]), "except on one connection with TLS")
 
     def test_chart_shows_a_loss(self):
         *_, panel = xml.etree.ElementTree.fromstring(page.render(self.made_up, self.root)[page.CHART])
