@@ -198,6 +198,19 @@ void exchange_on_head(struct exchange *exchange, bool has_body)
 
 /* ---- the body ---- */
 
+/* A distant client would need a round trip for each window of a large body. The window does not limit
+ * the memory of such a body, which is taken as it arrives. SETTINGS also reach the next requests,
+ * whose bodies then need no update at all. */
+static void widen_windows(const struct exchange *exchange)
+{
+    static const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+                                                   HTTPD_WIDE_WINDOW_BYTES};
+    struct http2 *http2 = http2_of(exchange);
+    if (!http2->is_wide && exchange->body_bytes > HTTPD_STREAM_WINDOW_BYTES / 2 &&
+        exchange->request.state == REQUEST_AUTHORIZED && !exchange->is_served)
+        http2->is_wide = !nghttp2_submit_settings(http2->session, NGHTTP2_FLAG_NONE, &setting, 1);
+}
+
 /* Lets the client send as many bytes as have arrived, unless the route has left too many of them.
  * Small bodies end before they are worth a frame. */
 static void allow_more(struct exchange *exchange)
@@ -205,6 +218,7 @@ static void allow_more(struct exchange *exchange)
     const struct request *request = &exchange->request;
     bool is_behind = request->on_body && (request->body.length >= request->route->body_bytes_max ||
                                           request->body.length >= HTTPD_STREAM_WINDOW_BYTES);
+    widen_windows(exchange);
     if (exchange->not_allowed < HTTPD_STREAM_WINDOW_BYTES / 4 || is_behind || exchange->is_checking)
         return;
     (void)nghttp2_session_consume_stream(http2_of(exchange)->session, exchange->id,

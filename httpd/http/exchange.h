@@ -49,6 +49,7 @@ struct http2 {
     struct outbox outbox;
     size_t copied_bytes; /* of long bodies, in this turn */
     bool must_send;      /* something was received in this turn */
+    bool is_wide;        /* its streams have HTTPD_WIDE_WINDOW_BYTES */
     bool has_greeted;    /* its SETTINGS are no longer held back (server_set_shy) */
 
     uint64_t left_ms;       /* when the client was told to leave */

@@ -93,6 +93,10 @@
  * taken them. */
 #define HTTPD_STREAM_WINDOW_BYTES (256u << 10)
 #define HTTPD_CONNECTION_WINDOW_BYTES (4u << 20)
+/* The window of all streams of a connection that has sent a large request, enough for etcd's largest
+ * value. libnghttp2 refills the connection's window when half is left, so more would not help. What
+ * arrives counts towards HTTPD_BODIES_BYTES_MAX, whatever the window. */
+#define HTTPD_WIDE_WINDOW_BYTES (HTTPD_CONNECTION_WINDOW_BYTES / 2)
 /* What is sent at once, and how often in a row before others have their turn. Each write wakes the
  * client, and one of this size fills two TCP segments of 64 KiB. */
 #define HTTPD_OUTPUT_BYTES_SOFT (112u << 10)

@@ -271,6 +271,94 @@ START_TEST(test_http2_client_waits_for_a_route_that_takes_nothing)
 }
 END_TEST
 
+/* ---- windows for large requests ---- */
+
+static const uint8_t zeros[3 << 19]; /* the largest value of etcd, by default */
+
+/* The window that the client has for a new stream, after all that the server has queued. */
+static uint32_t initial_window(void)
+{
+    unsigned pongs = client.pongs;
+    ck_assert_int_eq(nghttp2_submit_ping(client.session, NGHTTP2_FLAG_NONE, NULL), 0);
+    HTTP2_WAIT_FOR(&client, client.pongs > pongs);
+    return nghttp2_session_get_remote_settings(client.session,
+                                               NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE);
+}
+
+static void post(const char *path, size_t bytes)
+{
+    struct http2_call call;
+    http2_call_open(&call, &client, path, NULL);
+    http2_call_send(&call, zeros, bytes, true);
+    HTTP2_WAIT_FOR(&client, call.has_ended);
+    http2_call_free(&call);
+}
+
+START_TEST(test_http2_windows_grow_only_for_a_large_request_that_is_admitted)
+{
+    begin(0);
+    post("/test/echo", HTTPD_STREAM_WINDOW_BYTES / 2);
+    post("/test/talk", sizeof(zeros));
+    post("/nowhere", sizeof(zeros));
+    ck_assert_uint_eq(initial_window(), HTTPD_STREAM_WINDOW_BYTES);
+    post("/test/echo", HTTPD_STREAM_WINDOW_BYTES);
+    ck_assert_uint_eq(initial_window(), HTTPD_WIDE_WINDOW_BYTES);
+    end();
+}
+END_TEST
+
+/* The client hears nothing while it sends a request, so each takes one round trip. Together, they
+ * exceed the window of the connection several times. */
+START_TEST(test_http2_further_large_requests_need_no_window_update)
+{
+    struct server *server = begin(0);
+    post("/test/echo", sizeof(zeros));
+    for (unsigned i = 0; i < 8; i++) {
+        struct http2_call call;
+        client.is_deaf = true;
+        http2_call_open(&call, &client, "/test/echo", NULL);
+        http2_call_send(&call, zeros, sizeof(zeros), true);
+        HTTP2_WAIT_FOR(&client, response_bytes() >= sizeof(zeros));
+        client.is_deaf = false;
+        HTTP2_WAIT_FOR(&client, call.has_ended && !response_bytes());
+        ck_assert_uint_eq(call.answer.length, sizeof(zeros));
+        http2_call_free(&call);
+    }
+    post("/test/talk", sizeof(zeros));
+    ck_assert_uint_eq(server->bodies_bytes, 0);
+    for (unsigned limit = 0; limit < OVERRUNS_COUNT; limit++)
+        ck_assert_uint_eq(share_own()->figures.overruns[limit], 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_http2_wide_windows_do_not_raise_the_limit_of_unread_messages)
+{
+    enum { FITTING = HTTPD_BODIES_BYTES_MAX / 2 / sizeof(zeros), PIECE = sizeof(zeros) / 16 };
+    struct http2_call calls[FITTING + 1];
+    struct server *server = begin(0);
+    post("/test/echo", sizeof(zeros));
+    for (unsigned i = 0; i <= FITTING; i++) {
+        ck_assert(!share_own()->figures.overruns[OVERRUN_STREAM_BACKLOG]);
+        http2_call_open(&calls[i], &client, "/test/lazy", NULL);
+        for (size_t sent = PIECE; sent <= sizeof(zeros) && !calls[i].has_head; sent += PIECE) {
+            http2_call_send(&calls[i], zeros, PIECE, false);
+            HTTP2_WAIT_FOR(&client,
+                           server->bodies_bytes == i * sizeof(zeros) + sent || calls[i].has_head);
+            ck_assert_uint_le(server->bodies_bytes, HTTPD_BODIES_BYTES_MAX / 2);
+        }
+    }
+    ck_assert(share_own()->figures.overruns[OVERRUN_STREAM_BACKLOG]);
+    post("/test/echo", sizeof(zeros));
+    ck_assert(!share_own()->figures.overruns[OVERRUN_REQUEST_MEMORY]);
+    for (unsigned i = 0; i <= FITTING; i++)
+        http2_call_free(&calls[i]);
+    end();
+}
+END_TEST
+
+/* ---- many streams, and their end ---- */
+
 START_TEST(test_http2_ten_thousand_streams_on_one_connection)
 {
     static struct http2_call calls[WATCHES];
@@ -652,6 +740,9 @@ UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers
           test_http2_stream_answers_while_its_body_arrives,
           test_http2_long_answers_continue_after_the_requests_of_others,
           test_http2_client_waits_for_a_route_that_takes_nothing,
+          test_http2_windows_grow_only_for_a_large_request_that_is_admitted,
+          test_http2_further_large_requests_need_no_window_update,
+          test_http2_wide_windows_do_not_raise_the_limit_of_unread_messages,
           test_http2_ten_thousand_streams_on_one_connection,
           test_http2_reset_or_lost_connection_ends_requests, test_http2_pings_of_both_sides,
           test_http2_long_answer_confirms_ping_early,
