@@ -22,11 +22,21 @@ static void forbid_core_dumps(void)
     (void)setrlimit(RLIMIT_CORE, &limit);
 }
 
-unsigned daemon_number(void)
+static unsigned read_number(const char *variable)
 {
-    const char *text = getenv(DAEMON_NUMBER_VARIABLE);
+    const char *text = getenv(variable);
     unsigned long number = text ? strtoul(text, NULL, 10) : 1;
     return number >= 1 && number <= LIMIT_FRONTS_MAX ? (unsigned)number : 1;
+}
+
+unsigned daemon_number(void)
+{
+    return read_number(DAEMON_NUMBER_VARIABLE);
+}
+
+unsigned daemon_count(void)
+{
+    return read_number(DAEMON_COUNT_VARIABLE);
 }
 
 void daemon_begin(const char *name)

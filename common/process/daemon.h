@@ -7,11 +7,13 @@
 
 /* The launcher passes on in this environment variable how often the daemon had to be restarted. */
 #define DAEMON_RESTARTS_VARIABLE "CONURE_RESTARTS"
-/* And this process's number among the daemons with its name. */
+/* And this process's number among the daemons with its name, and how many of them should run. */
 #define DAEMON_NUMBER_VARIABLE "CONURE_NUMBER"
+#define DAEMON_COUNT_VARIABLE "CONURE_NUMBER_LAST"
 
-/* From 1. */
+/* From 1. Both are 1 without the variable. */
 unsigned daemon_number(void);
+unsigned daemon_count(void);
 
 /* Names the process in its log lines, ignores SIGPIPE, and disables core dumps, because they would
  * contain keys and values. */

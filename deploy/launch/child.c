@@ -54,7 +54,8 @@ static void become(const struct child_plan *plan, const char *path, pid_t parent
         setenv("NOTIFY_SOCKET", DATADIR_NOTIFY_PATH, 1) ||
         (plan->config && setenv(ACCEPTED_CONFIG_VARIABLE, plan->config, 1)) ||
         set_number(DAEMON_RESTARTS_VARIABLE, plan->restarts) ||
-        set_number(DAEMON_NUMBER_VARIABLE, plan->number))
+        set_number(DAEMON_NUMBER_VARIABLE, plan->number) ||
+        set_number(DAEMON_COUNT_VARIABLE, plan->count))
         return;
 
     /* For the descriptors that the supervisor has inherited. Fails on old kernels, but its own are

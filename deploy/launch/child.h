@@ -21,6 +21,7 @@ struct child_plan {
     int listen_fd;                      /* passed as descriptor 3 (sd_listen_fds(3)); -1: none */
     int shared_fd;                      /* shared memory (inherit.h); -1: none */
     unsigned number;                    /* among the daemons of its kind, from 1 */
+    unsigned count;                     /* of these daemons */
     unsigned restarts;                  /* so far; the daemon shows them in /metrics */
 };
 

@@ -418,6 +418,9 @@ int node_resize(struct node *node, const struct service_kind *kind, unsigned cou
             node->services[i].is_surplus = ++number > count;
     while (!code && number < MIN(count, LIMIT_FRONTS_MAX))
         code = add_service(node, kind, ++number);
+    for (unsigned i = 0; i < node->services_count; i++)
+        if (node->services[i].kind == kind)
+            node->services[i].plan.count = count;
     return code;
 }
 

@@ -63,6 +63,9 @@
  * accepts at once. */
 #define HTTPD_POLITE_MS 2u
 #define HTTPD_POLITE_ACCEPTS_MAX 8u
+/* So long after it has begun to accept, it leaves them to processes that do not accept yet. That
+ * covers a drain (HTTPD_DRAIN_IDLE_MS_MAX) and the spread of the delays after a crash. */
+#define HTTPD_POLITE_START_MS 300u
 /* After a restart, one httpd may have most connections. It checks this so often, and ignores so few
  * above the average. */
 #define HTTPD_BALANCE_MS 1000u

@@ -159,11 +159,14 @@ static void on_polite_end(void *context)
 }
 
 /* Connections are spread evenly: an httpd that has more than another one gives that one some time to
- * accept. If it does not, for example because it hangs, this one accepts a few. */
+ * accept. If it does not, for example because it hangs, this one accepts a few. A new process waits
+ * longer for those that start with it, because all clients may be waiting in the backlog. */
 static bool is_polite(struct server *server, unsigned accepted)
 {
-    if (!server->share || (server->was_polite && accepted < HTTPD_POLITE_ACCEPTS_MAX) ||
-        !share_prefers_another())
+    bool is_new = loop_now_ms(server->loop) < server->released_ms + HTTPD_POLITE_START_MS;
+    bool has_waited = server->was_polite && accepted < HTTPD_POLITE_ACCEPTS_MAX;
+    if (!server->share ||
+        !((is_new && share_misses_another()) || (!has_waited && share_prefers_another())))
         return false;
     if (!loop_timer_is_set(&server->polite_timer))
         loop_timer_set(server->loop, &server->polite_timer,
@@ -196,6 +199,8 @@ static void on_hold_end(void *context)
 void server_release(struct server *server)
 {
     loop_timer_cancel(server->loop, &server->hold_timer);
+    if (!server->is_released)
+        server->released_ms = loop_now_ms(server->loop);
     server->is_released = true;
     accept_if_possible(server);
 }

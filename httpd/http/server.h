@@ -115,6 +115,7 @@ struct server {
     int listen_fd;
     struct loop_source *source; /* NULL: no connections are accepted now */
     bool is_released;
+    uint64_t released_ms;
     bool has_emptied_backlog;
     bool has_more;    /* connections to accept in the next turn */
     bool was_polite;  /* another httpd has had time to accept the waiting connections */

@@ -338,6 +338,15 @@ bool share_prefers_another(void)
     return false;
 }
 
+bool share_misses_another(void)
+{
+    const struct share_part *part = NULL;
+    unsigned accepting = 0;
+    while ((part = next_part(part, own_kind())))
+        accepting += accepts(part);
+    return share_fd >= 0 && has_clients(share_own()) && accepting < daemon_count();
+}
+
 unsigned share_surplus(void)
 {
     const struct share_part *part = NULL;

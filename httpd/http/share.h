@@ -130,6 +130,8 @@ size_t share_response_bytes_elsewhere(void);
 unsigned share_count_processes(void);
 /* Whether another process of this kind has clearly fewer connections and accepts new ones. */
 bool share_prefers_another(void);
+/* Whether this process has a connection, and others of its kind should accept new ones but do not. */
+bool share_misses_another(void);
 /* How many connections this process has above the average of its kind, if these are clearly too many;
  * else 0. */
 unsigned share_surplus(void);

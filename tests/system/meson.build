@@ -322,6 +322,9 @@ test('progress', find_program('clients/progress.py'), suite: 'integration', time
 test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('spread_clients', find_program('operation/spread_clients.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
 planned_restart = find_program('operation/planned_restart.py')
 test('planned_restart', planned_restart, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Single', 'Gated'])

@@ -2,10 +2,13 @@
 #include "httpd/http/server.h"
 
 #include "common/clock.h"
+#include "common/process/daemon.h"
+#include "common/process/inherit.h"
 #include "httpd/backend/front.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/tcp.h"
 #include "tests/unit/httpd/fixture.h"
+#include "tests/unit/injected_clock.h"
 #include "tests/unit/unit.h"
 
 #include <arpa/inet.h>
@@ -14,7 +17,9 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -238,7 +243,77 @@ START_TEST(test_server_tells_a_vanished_client_from_one_that_does_not_read)
 }
 END_TEST
 
-UNIT_MAIN("server", test_server_serves_no_pipelined_request_after_the_last_response,
+enum { WAITING = 2 * HTTPD_POLITE_ACCEPTS_MAX };
+
+static void pass_ms(unsigned ms)
+{
+    for (; ms; ms--) {
+        clock_advance_us(1000);
+        loop_turn(fixture.front.loop, 0);
+    }
+}
+
+/* The first of two processes begins to accept, while clients wait. Returns the part of the second. */
+static struct share_part *start_before_another(int clients[WAITING])
+{
+    struct server *server = &fixture.front.server;
+    char text[16];
+    snprintf(text, sizeof(text), "%d", memfd_create("share", 0));
+    ck_assert(!setenv(INHERIT_SHARED_VARIABLE, text, 1) && !setenv(DAEMON_COUNT_VARIABLE, "2", 1) &&
+              !setenv(DAEMON_NUMBER_VARIABLE, "2", 1));
+    share_open(SHARE_HTTPD);
+    struct share_part *other = share_own();
+    ck_assert(!unsetenv(DAEMON_NUMBER_VARIABLE));
+    share_open(SHARE_HTTPD);
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    clock_stop_after_ms(0);
+    pass_ms(1);
+    server->is_released = false;
+    server_release(server);
+    for (unsigned i = 0; i < WAITING; i++)
+        clients[i] = fixture_begin(&fixture, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    WAIT_UNTIL(server->sockets_count, loop_turn(fixture.front.loop, 1));
+    return other;
+}
+
+static void end_with_another(const int clients[WAITING])
+{
+    clock_resume();
+    for (unsigned i = 0; i < WAITING; i++)
+        close(clients[i]);
+    fixture_close(&fixture);
+    ck_assert(!unsetenv(DAEMON_COUNT_VARIABLE));
+}
+
+START_TEST(test_server_waits_briefly_for_a_process_that_does_not_start)
+{
+    int clients[WAITING];
+    (void)start_before_another(clients);
+    pass_ms(HTTPD_POLITE_START_MS - 1);
+    ck_assert_uint_eq(fixture.front.server.sockets_count, 1);
+    pass_ms(1 + HTTPD_POLITE_MS);
+    WAIT_UNTIL(fixture.front.server.sockets_count == WAITING, loop_turn(fixture.front.loop, 1));
+    end_with_another(clients);
+}
+END_TEST
+
+/* The other one then hangs, so this one takes its share, too. */
+START_TEST(test_server_waits_no_longer_when_all_processes_accept)
+{
+    int clients[WAITING];
+    struct share_part *other = start_before_another(clients);
+    pass_ms(10);
+    ck_assert_uint_eq(fixture.front.server.sockets_count, 1);
+    other->is_accepting = 1;
+    pass_ms(5 * HTTPD_POLITE_MS);
+    ck_assert_uint_eq(fixture.front.server.sockets_count, WAITING);
+    end_with_another(clients);
+}
+END_TEST
+
+UNIT_MAIN("server", test_server_waits_briefly_for_a_process_that_does_not_start,
+          test_server_waits_no_longer_when_all_processes_accept,
+          test_server_serves_no_pipelined_request_after_the_last_response,
           test_server_sends_keep_alives_on_early_and_later_connections,
           test_server_tells_a_vanished_client_from_one_that_does_not_read,
           test_server_gives_the_place_of_an_idle_connection_to_a_new_one,
