@@ -30,7 +30,11 @@ __attribute__((noinline)) static uint8_t *grow(struct buffer *buffer, size_t wan
     size_t capacity = buffer->capacity ? buffer->capacity / 2 * 3 : BUFFER_BYTES_MIN;
     if (capacity < wanted)
         capacity = wanted;
-    buffer->bytes = memory_resize(buffer->bytes, capacity);
+    if (buffer->is_borrowed)
+        buffer->bytes = memcpy(memory_new(capacity), buffer->bytes, buffer->length);
+    else
+        buffer->bytes = memory_resize(buffer->bytes, capacity);
+    buffer->is_borrowed = false;
     buffer->capacity = capacity;
     return buffer->bytes + buffer->length;
 }
@@ -80,7 +84,8 @@ void buffer_clear(struct buffer *buffer, size_t keep_bytes_max)
 
 void buffer_free(struct buffer *buffer)
 {
-    free(buffer->bytes);
+    if (!buffer->is_borrowed)
+        free(buffer->bytes);
     *buffer = (struct buffer){0};
 }
 

@@ -14,6 +14,8 @@ struct buffer {
     uint8_t *bytes;
     size_t length;
     size_t capacity;
+    /* The memory belongs to somebody else. The bytes move to the heap if they outgrow it. */
+    bool is_borrowed;
 };
 
 /* Bytes that belong to somebody else, for example in a message or in a page. */

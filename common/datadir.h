@@ -31,6 +31,7 @@
 #define DATADIR_REFUSED_PATH "run/damaged"    /* damage has ended the last start of raftd */
 #define DATADIR_RESTORING_PATH "restoring"    /* see deploy/admin/node/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"
+#define DATADIR_SLOTS_PATH "run/slots.sock" /* common/bus/bus_handoff.h */
 #define DATADIR_RAFTD_URL "ipc://run/raftd.sock"
 #define DATADIR_NOTIFY_PATH "run/notify.sock"
 #define DATADIR_CONTROL_PATH "run/launch.sock"

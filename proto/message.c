@@ -29,6 +29,9 @@ static const uint8_t rows[PROTO_NUMBERS_END] = {
 _Static_assert(PROTO_HELLO == FRAME_TYPE_HELLO, "the bus must use the same numbers");
 _Static_assert(PROTO_WELCOME == FRAME_TYPE_WELCOME, "the bus must use the same numbers");
 _Static_assert(PROTO_REFUSED == FRAME_TYPE_REFUSED, "the bus must use the same numbers");
+_Static_assert(PROTO_SLOTS == FRAME_TYPE_SLOTS && PROTO_IN_SLOT == FRAME_TYPE_IN_SLOT &&
+                   PROTO_SLOTS_READ == FRAME_TYPE_SLOTS_READ,
+               "the bus must use the same numbers");
 _Static_assert(PROTO_STATUS_BAD_REQUEST == BUS_STATUS_BAD_REQUEST,
                "the bus must use the same numbers");
 _Static_assert(PROTO_STATUS_NOT_GREETED == BUS_STATUS_NOT_GREETED,

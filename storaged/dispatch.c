@@ -523,6 +523,7 @@ int storaged_listen(struct storaged *storaged, struct error *error)
     struct bus_server_options options = {
         .loop = storaged->loop,
         .url = DATADIR_STORAGED_URL,
+        .slots_path = DATADIR_SLOTS_PATH,
         .epoch = storaged->hello.boot_epoch,
         .on_hello = storaged_on_hello,
         .on_request = storaged_on_request,

@@ -9,6 +9,8 @@
  *   connection ends, all calls in flight end with BUS_PEER_GONE or BUS_NOT_SENT, after the replies
  *   that arrived.
  * - Calls in flight, queued bytes and received bytes are limited (common/limits.h).
+ * - Within a node, the body of a large reply may lie in shared memory (bus_slots.h). Neither the
+ *   handler nor the caller can tell.
  *
  * nng's REQ/REP sockets are not used because of a defect in nng 1.5.2: if a peer disappears during
  * their handshake, the listener or dialer can stop working permanently. A byte stream also ends at
@@ -78,7 +80,8 @@ struct bus_client_options {
     uint64_t attempt_ms;
     const uint8_t *hello; /* the body of HELLO; copied */
     size_t hello_bytes;
-    const struct tls *tls; /* NULL: the connection is not encrypted */
+    const struct tls *tls;  /* NULL: the connection is not encrypted */
+    const char *slots_path; /* that of the server, or NULL; not copied */
     /* Receives the body of WELCOME. Returns 0 to accept the server. Otherwise the client stays down
      * and sends HELLO again, a few times a second. */
     int (*on_welcome)(void *context, struct wire_reader *body, uint64_t *ret_epoch);
@@ -197,6 +200,9 @@ struct bus_server_options {
     /* Connections on which nothing has arrived for this long are closed, because the machine of the
      * client may have disappeared without closing them. 0: never, for clients on this machine. */
     uint64_t silence_ms_max;
+    /* A further socket, from which local clients get the shared memory for the replies of
+     * bus_reply_begin. NULL: there is none. The server also works if it cannot create the socket. */
+    const char *slots_path;
     void *context;
 };
 
@@ -232,6 +238,11 @@ bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, st
 bool bus_server_flush(struct bus_server *server);
 /* The same for the client with this name. True: its messages arrive even if this process is killed now. */
 bool bus_server_deliver(struct bus_server *server, uint64_t name);
+/* Returns an empty buffer for a reply that may be large, which then reaches the caller with the fewest
+ * copies. The buffer belongs to the bus. The handler may append to it and overwrite its content, but must
+ * not free it or exchange its memory. It is valid until the handler passes it to bus_reply with the same
+ * route, calls this function again, or returns. */
+struct buffer *bus_reply_begin(const struct bus_route *route);
 /* Sends a reply. It is lost if the caller has disconnected, or if the route consists of zeros because
  * nobody waits for the reply. `body` is as in bus_call. */
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body);

@@ -16,6 +16,7 @@
  * tries them in turn, beginning with the one that worked last, and then looks up the name again. */
 #include "common/bus/bus.h"
 #include "common/bus/bus_lookup.h"
+#include "common/bus/bus_slots.h"
 #include "common/bus/bus_stream.h"
 
 #include "common/buffer.h"
@@ -65,6 +66,7 @@ struct bus_client {
     unsigned timeouts;   /* since the server has last answered HELLO */
     int dial_code;
     struct bus_stream *stream; /* NULL in CLIENT_DOWN */
+    struct slot_reader *slots; /* NULL: all replies pass through the stream */
     enum client_state state;
     uint64_t epoch;
     bool is_local; /* it sends local frames (frame.h), because WELCOME was one */
@@ -87,6 +89,8 @@ static void client_send(struct bus_client *client, uint16_t type, uint64_t corre
         .body_bytes = body ? (uint32_t)body->length : 0,
         .is_local = type != FRAME_TYPE_HELLO && client->is_local,
     };
+    if (client->slots)
+        slot_reader_report(client->slots);
     bus_stream_send(client->stream, &frame, body);
 }
 
@@ -273,6 +277,8 @@ static void client_on_welcome(struct bus_client *client, const struct frame *fra
     loop_timer_cancel(client->options.loop, &client->hello_timer);
     client->epoch = epoch;
     client->is_local = frame->is_local;
+    if (client->is_local && client->options.slots_path)
+        client->slots = slot_reader_new(client->stream, epoch, client->options.slots_path);
     client->state = CLIENT_UP;
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client->has_tried_all = false;
@@ -322,6 +328,16 @@ void bus_client_change_key(struct bus_client *client)
 
 /* ---- frames ---- */
 
+static void client_deliver(void *context, const struct frame *frame)
+{
+    struct bus_client *client = context;
+    struct wire_reader body = wire_reader_of(frame->body, frame->body_bytes);
+    if (frame->correlation)
+        bus_client_take_reply(client, frame->correlation, frame->type, &body);
+    else if (client->options.on_cast)
+        client->options.on_cast(client->options.context, frame->type, &body);
+}
+
 static void client_on_frame(void *context, const struct frame *frame)
 {
     struct bus_client *client = context;
@@ -340,11 +356,10 @@ static void client_on_frame(void *context, const struct frame *frame)
         bus_stream_close(client->stream);
         return;
     }
-    struct wire_reader body = wire_reader_of(frame->body, frame->body_bytes);
-    if (frame->correlation)
-        bus_client_take_reply(client, frame->correlation, frame->type, &body);
-    else if (client->options.on_cast)
-        client->options.on_cast(client->options.context, frame->type, &body);
+    if (frame->type != FRAME_TYPE_SLOTS && frame->type != FRAME_TYPE_IN_SLOT)
+        client_deliver(client, frame);
+    else if (!client->slots || !slot_reader_on_frame(client->slots, frame, client_deliver, client))
+        bus_stream_close(client->stream);
 }
 
 /* ---- addresses ---- */
@@ -508,7 +523,9 @@ static void client_on_end(void *context, int damage)
     struct bus_client *client = context;
     uint64_t sent_position = bus_stream_stop_sending(client->stream);
     client->dial_code = client_end_code(client, damage);
+    slot_reader_free(client->slots);
     bus_stream_free(client->stream);
+    client->slots = NULL;
     client->stream = NULL;
     if (client->state >= CLIENT_UP)
         client_dial_later(client);
@@ -621,6 +638,7 @@ void bus_client_free(struct bus_client *client)
     struct loop *loop = client->options.loop;
     bus_socket_close(client->attempt);
     bus_lookup_end(&client->lookup);
+    slot_reader_free(client->slots);
     bus_stream_free(client->stream);
     loop_wakeup_free(&client->wakeup);
     loop_timer_cancel(loop, &client->dial_timer);

@@ -1,13 +1,17 @@
 /* The server of a connection: accepts clients and keeps one link for each of them. */
 #include "common/bus/bus.h"
+#include "common/bus/bus_handoff.h"
 #include "common/bus/bus_lookup.h"
+#include "common/bus/bus_slots.h"
 #include "common/bus/bus_stream.h"
 
 #include "common/buffer.h"
 #include "common/limits.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define ACCEPT_RETRY_MS 100u /* after an error, for example too many open descriptors */
 /* At most 2,000 new connections per second. So even a flood of them, each with a handshake, leaves
@@ -24,6 +28,8 @@ struct link {
     uint32_t peer;                         /* set by on_hello */
     uint64_t name;                         /* bus_server_name_client */
     const struct bus_converter *converter; /* NULL: none */
+    struct slot_writer *slots;             /* NULL: the client has not asked for any */
+    bool has_checked_handoffs;
     struct loop_timer greeting_timer;
     struct buffer deferred_hello;
     struct bus_route deferred_route; /* zeros: no HELLO is deferred */
@@ -41,7 +47,42 @@ struct bus_server {
     uint64_t links_made;
     struct bus_server_counters counters;
     struct link *greeting; /* during on_hello */
+    int handoff_fd;        /* listens at slots_path; -1: there are no slots */
+    /* The two buffers of bus_reply_begin. The second one is empty unless a handler is using it. */
+    struct buffer heap_reply, slot_reply;
+    size_t slot_capacity; /* of the second one, when it was lent */
 };
+
+/* ---- slots ---- */
+
+/* A client connects to slots_path after WELCOME and before its first call. The connection belongs to the
+ * newest link of the same process, because an older one is about to end. */
+static void server_accept_handoffs(struct bus_server *server)
+{
+    pid_t pid;
+    for (unsigned count = 0; server->handoff_fd >= 0 && count <= LIMIT_BUS_PEERS_MAX; count++) {
+        int fd = bus_handoff_accept(server->handoff_fd, &pid);
+        struct link *newest = NULL;
+        if (fd < 0)
+            return;
+        for (struct link *link = server->links; link < server->links + server->links_end; link++)
+            if (link->is_local && bus_stream_peer_pid(link->stream) == pid &&
+                (!newest || link->number > newest->number))
+                newest = link;
+        if (newest && !newest->slots)
+            newest->slots =
+                slot_writer_new(server->options.loop, newest->stream, server->options.epoch, fd);
+        else
+            (void)close(fd);
+    }
+}
+
+static void link_end_slots(struct link *link)
+{
+    slot_writer_free(link->slots);
+    link->slots = NULL;
+    link->has_checked_handoffs = false;
+}
 
 /* ---- replies ---- */
 
@@ -51,27 +92,70 @@ static struct link *link_find(struct bus_server *server, uint64_t number)
     return link->number == number ? link : NULL;
 }
 
-void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)
+/* Whether a handler has taken the slot out of its buffer, which may only have grown. */
+static bool server_misses_slot(const struct bus_server *server)
 {
-    if (!route->server)
-        return;
-    struct link *link = link_find(route->server, route->link);
-    if (!link)
-        return;
+    return server->slot_reply.capacity < server->slot_capacity;
+}
+
+static void server_end_reply(struct bus_server *server)
+{
+    server->slot_capacity = 0;
+    buffer_free(&server->slot_reply);
+    buffer_clear(&server->heap_reply, 2 * LIMIT_BATCH_BYTES_SOFT);
+}
+
+struct buffer *bus_reply_begin(const struct bus_route *route)
+{
+    struct bus_server *server = route->server;
+    struct link *link = link_find(server, route->link);
+    assert(!server_misses_slot(server));
+    server_end_reply(server); /* a handler may have given up the previous one */
+    if (link && !link->has_checked_handoffs) {
+        link->has_checked_handoffs = true;
+        server_accept_handoffs(server);
+    }
+    bool has_slot = link && link->slots && slot_writer_lend(link->slots, &server->slot_reply);
+    server->slot_capacity = server->slot_reply.capacity;
+    return has_slot ? &server->slot_reply : &server->heap_reply;
+}
+
+static bool server_has_lent(const struct bus_server *server, const struct buffer *body)
+{
+    return body == &server->heap_reply || body == &server->slot_reply;
+}
+
+static void link_reply(struct link *link, uint64_t correlation, uint16_t type, struct buffer *body)
+{
     struct wire_reader bytes = wire_reader_of(body ? body->bytes : NULL, body ? body->length : 0);
     struct buffer space = {0};
     if (link->converter)
         type = link->converter->to_send(type, &bytes, &space);
     struct frame frame = {
         .type = type,
-        .correlation = route->correlation,
-        .epoch = route->server->options.epoch,
+        .correlation = correlation,
+        .epoch = link->server->options.epoch,
         .body = bytes.at,
         .body_bytes = (uint32_t)bytes.left,
         .is_local = link->is_local,
     };
-    bus_stream_send(link->stream, &frame, space.bytes ? NULL : body);
+    if (link->slots && server_has_lent(link->server, body))
+        slot_writer_send(link->slots, &frame, body);
+    else
+        bus_stream_send(link->stream, &frame, space.bytes ? NULL : body);
     free(space.bytes);
+}
+
+void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)
+{
+    if (!route->server)
+        return;
+    struct link *link = link_find(route->server, route->link);
+    assert(!server_misses_slot(route->server));
+    if (link)
+        link_reply(link, route->correlation, type, body);
+    if (server_has_lent(route->server, body))
+        server_end_reply(route->server);
 }
 
 uint64_t bus_route_name(const struct bus_route *route)
@@ -171,6 +255,8 @@ static void link_on_hello(struct link *link, struct bus_request *request)
     struct error error = {""};
     if (link->is_greeted)
         link_await_hello(link);
+    server_accept_handoffs(server); /* those of earlier connections must not count for this one */
+    link_end_slots(link);
     link_disconnected(link);
     server->greeting = link;
     link->name = 0;
@@ -228,6 +314,9 @@ static void link_on_frame(void *context, const struct frame *frame)
                    "the message was sent to the previous process");
     } else if (!link->is_greeted) {
         bus_refuse(&request.route, BUS_STATUS_NOT_GREETED, "the first message must be HELLO");
+    } else if (frame->type == FRAME_TYPE_SLOTS_READ && link->slots) {
+        if (!slot_writer_on_read(link->slots, request.body))
+            bus_stream_close(link->stream);
     } else {
         struct buffer space = {0};
         if (link->converter)
@@ -243,6 +332,7 @@ static void link_close(void *context)
 {
     struct link *link = context;
     loop_timer_cancel(link->server->options.loop, &link->greeting_timer);
+    link_end_slots(link);
     bus_stream_free(link->stream);
     link_disconnected(link);
     buffer_free(&link->deferred_hello);
@@ -449,6 +539,7 @@ int bus_server_new(struct bus_server **ret_server, const struct bus_server_optio
         free(server);
         return error_set_errno(error, code, "cannot set up the server at %s", options->url);
     }
+    server->handoff_fd = options->slots_path ? bus_handoff_listen(options->slots_path) : -1;
     code = server_listen(server);
     if (code) {
         bus_server_free(server);
@@ -470,6 +561,10 @@ void bus_server_free(struct bus_server *server)
     for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
         if (server->links[i].number)
             link_close(&server->links[i]);
+    if (server->handoff_fd >= 0)
+        (void)close(server->handoff_fd);
+    buffer_free(&server->heap_reply);
+    buffer_free(&server->slot_reply);
     loop_wakeup_free(&server->wakeup);
     free(server);
 }

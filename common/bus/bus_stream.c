@@ -316,6 +316,7 @@ static struct buffer *stream_queue_end(struct bus_stream *stream)
 static void queue_without_copy(struct bus_stream *stream, struct buffer *body, bool at_once)
 {
     struct buffer empty = stream->queued.rest;
+    assert(!body->is_borrowed);
     stream->queued.rest = *body;
     *body = empty;
     if (at_once)

@@ -36,6 +36,9 @@
 #define FRAME_TYPE_HELLO 1u
 #define FRAME_TYPE_WELCOME 2u
 #define FRAME_TYPE_REFUSED 3u
+#define FRAME_TYPE_SLOTS 4u /* these three: bus_slots.h */
+#define FRAME_TYPE_IN_SLOT 5u
+#define FRAME_TYPE_SLOTS_READ 6u
 
 struct frame {
     uint16_t type;

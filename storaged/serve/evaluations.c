@@ -26,7 +26,6 @@ struct evaluations {
     struct store *store;
     TAILQ_HEAD(, long_call) long_calls;
     struct loop_timer timer; /* set while there are any */
-    struct buffer reply;
 };
 
 struct decoded {
@@ -65,7 +64,7 @@ static void respond(struct evaluations *evaluations, const struct bus_route *rou
                     struct wire_reader body, bool in_time)
 {
     struct store *store = evaluations->store;
-    struct buffer *reply = &evaluations->reply;
+    struct buffer *reply = bus_reply_begin(route);
     struct decoded decoded;
     struct pager_task task = pager_begin_task(store_pager(store));
     int code = 0;
@@ -84,7 +83,6 @@ static void respond(struct evaluations *evaluations, const struct bus_route *rou
         eval_result_begin(reply, &(struct eval_result){.status = PROTO_STATUS_DAMAGED});
     }
     bus_reply(route, PROTO_EVALUATED, reply);
-    buffer_clear(reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
 /* ---- long calls ---- */
@@ -186,6 +184,5 @@ void evaluations_free(struct evaluations *evaluations)
     while (!TAILQ_EMPTY(&evaluations->long_calls))
         evaluations_on_gone(evaluations, TAILQ_FIRST(&evaluations->long_calls)->route.link);
     loop_timer_cancel(evaluations->loop, &evaluations->timer);
-    buffer_free(&evaluations->reply);
     free(evaluations);
 }

@@ -18,7 +18,7 @@ struct reads {
     struct bytes scouted;     /* the key of scout_one */
     struct lineages lineages; /* while a call with lineage is being answered */
     struct old_keys old_keys; /* the same, for any call */
-    struct buffer reply;
+    struct buffer *reply;     /* the same */
 };
 
 struct reads *reads_new(struct wait_queue *wait_queue, struct store *store, struct fetcher *fetcher)
@@ -32,7 +32,6 @@ struct reads *reads_new(struct wait_queue *wait_queue, struct store *store, stru
 
 void reads_free(struct reads *reads)
 {
-    buffer_free(&reads->reply);
     free(reads);
 }
 
@@ -40,7 +39,7 @@ static void read_fill(struct reads *reads, const struct memtable_load *load,
                       struct read_record *record)
 {
     *record = (struct read_record){.status = PROTO_STATUS_OK};
-    if (reads->reply.length > LIMIT_BATCH_BYTES_SOFT || load->code == -EAGAIN) {
+    if (reads->reply->length > LIMIT_BATCH_BYTES_SOFT || load->code == -EAGAIN) {
         record->status = PROTO_STATUS_AGAIN;
     } else if (load->code) {
         store_log_damage(reads->store);
@@ -68,10 +67,10 @@ static void read_lineage(struct reads *reads, const struct tree_record *found,
 static void read_old_key(struct reads *reads, const struct read_key *key)
 {
     struct read_record record = {.status = PROTO_STATUS_AGAIN};
-    if (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT &&
+    if (reads->reply->length <= LIMIT_BATCH_BYTES_SOFT &&
         (fetcher_is_cold(reads->fetcher) || !old_keys_read(&reads->old_keys, key, &record)))
         record.status = PROTO_STATUS_GAP;
-    read_ok_add(&reads->reply, &record);
+    read_ok_add(reads->reply, &record);
     pager_release_short_value(store_pager(reads->store),
                               (struct bytes){record.value, record.value_bytes});
 }
@@ -85,15 +84,15 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
     unsigned count = 0;
     while (count < MEMTABLE_LOADS_MAX && read_next(list, &key) && !key.at)
         loads[count++].key = (struct bytes){key.key, key.key_bytes};
-    bool has_space = reads->reply.length <= LIMIT_BATCH_BYTES_SOFT;
+    bool has_space = reads->reply->length <= LIMIT_BATCH_BYTES_SOFT;
     if (count && has_space) /* otherwise read_fill says AGAIN */
-        store_get_many(reads->store, loads, count, LIMIT_BATCH_BYTES_SOFT - reads->reply.length);
+        store_get_many(reads->store, loads, count, LIMIT_BATCH_BYTES_SOFT - reads->reply->length);
     for (unsigned i = 0; i < count; i++) {
         struct read_record record;
         read_fill(reads, &loads[i], &record);
         if (with_lineage)
             read_lineage(reads, &loads[i].record, &record);
-        read_ok_add(&reads->reply, &record);
+        read_ok_add(reads->reply, &record);
     }
     while (has_space && count-- > 0)
         if (loads[count].found && !loads[count].code)
@@ -128,11 +127,11 @@ static void read_cached_keys(struct reads *reads, bool with_lineage, struct mess
     for (; read_next(list, &key); one = *list) {
         reads->scouted = (struct bytes){key.key, key.key_bytes};
         one.left = 1;
-        if (key.at || (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT &&
+        if (key.at || (reads->reply->length <= LIMIT_BATCH_BYTES_SOFT &&
                        fetcher_has_pages(reads->fetcher, scout_one, reads)))
             (void)read_next_keys(reads, with_lineage, &one);
         else
-            read_ok_add(&reads->reply, &(struct read_record){.status = PROTO_STATUS_AGAIN});
+            read_ok_add(reads->reply, &(struct read_record){.status = PROTO_STATUS_AGAIN});
     }
 }
 
@@ -142,22 +141,23 @@ static void reads_answer(struct reads *reads, const struct bus_request *request,
     bool with_lineage = head->with_lineage;
     const uint32_t keys_count = list.left;
     struct read_key key;
-    read_ok_begin(&reads->reply,
+    reads->reply = bus_reply_begin(&request->route);
+    read_ok_begin(reads->reply,
                   &(struct read_ok_head){store_applied_index(reads->store), .knows_at = true});
     reads->old_keys = (struct old_keys){reads->store, with_lineage ? &reads->lineages : NULL};
     if (with_lineage)
         reads->lineages = lineages_now(reads->store);
     while (!in_time && read_next(&list, &key))
-        read_ok_add(&reads->reply, &(struct read_record){.status = PROTO_STATUS_TIMEOUT});
+        read_ok_add(reads->reply, &(struct read_record){.status = PROTO_STATUS_TIMEOUT});
     if (head->only_cached && fetcher_is_cold(reads->fetcher))
         read_cached_keys(reads, with_lineage, &list);
     while (in_time && read_next_keys(reads, with_lineage, &list))
         watchdog_pulse();
     old_keys_end(&reads->old_keys);
     /* The front end assigns the records to its requests by their position. */
-    assert(format_count(&reads->reply, &read_ok_format) == keys_count);
-    bus_reply(&request->route, PROTO_READ_OK, &reads->reply);
-    buffer_clear(&reads->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
+    assert(format_count(reads->reply, &read_ok_format) == keys_count);
+    bus_reply(&request->route, PROTO_READ_OK, reads->reply);
+    reads->reply = NULL;
 }
 
 static void reads_answer_waiting(void *context, struct bus_request *request, bool in_time)

@@ -464,6 +464,13 @@ if not get_option('sanitize')
     args: [meson.project_build_root(), large_deletes.full_path(), 'Upgrade'], depends: binaries, env: memory_env)
 endif
 
+large_replies = find_program('clients/large_replies.py')
+test('large_replies', large_replies, args: 'Slots', suite: 'integration', timeout: 300,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+test('large_replies_nightly', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
+  args: [meson.project_build_root(), large_replies.full_path(), 'Idle', 'Releases'],
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+
 parallel_lists = find_program('clients/parallel_lists.py')
 # AddressSanitizer keeps 256 MiB of freed memory in each of the two front ends.
 test('parallel_lists', parallel_lists, suite: ['integration', 'heavy'], timeout: 300,

@@ -11,9 +11,10 @@
 static const struct {
     const char *url;
     enum proto_role role;
+    const char *slots_path;
 } peers[UPSTREAMS_COUNT] = {
     [UPSTREAM_RAFTD] = {DATADIR_RAFTD_URL, PROTO_ROLE_RAFTD},
-    [UPSTREAM_STORAGED] = {DATADIR_STORAGED_URL, PROTO_ROLE_STORAGED},
+    [UPSTREAM_STORAGED] = {DATADIR_STORAGED_URL, PROTO_ROLE_STORAGED, DATADIR_SLOTS_PATH},
 };
 
 const char *upstream_name(enum upstream_peer peer)
@@ -136,6 +137,7 @@ int upstreams_open(struct front *front, struct error *error)
         struct bus_client_options options = {
             .loop = front->loop,
             .url = peers[peer].url,
+            .slots_path = peers[peer].slots_path,
             .hello = hello.bytes,
             .hello_bytes = hello.length,
             .on_welcome = on_welcome,

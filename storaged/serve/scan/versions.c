@@ -105,10 +105,9 @@ static int versions_step(struct scan *scan, struct buffer *chunk)
         code = add_current(scan);
     if (!code && !is_full(versions) && !scan->is_due)
         return -EAGAIN;
-    struct buffer collected = versions->chunk;
-    versions->chunk = *chunk;
+    chunk->length = 0;
+    buffer_append(chunk, versions->chunk.bytes, versions->chunk.length);
     versions->chunk.length = 0;
-    *chunk = collected;
     return code;
 }
 

@@ -5,20 +5,23 @@ replaced = [
   # system.c
   'clock_gettime', 'time', 'nanosleep', 'getrandom', 'pthread_create', 'pthread_join', 'pthread_mutex_lock',
   'pthread_mutex_unlock', 'pthread_cond_wait', 'pthread_cond_broadcast', 'sem_wait', 'sem_post', 'atexit',
-  'bus_descriptor_dup', 'daemon_number', 'datadir_lock_time_ms', 'fault_check', 'flock',
-  'getpid', 'memory_limit_bytes', 'sandbox_enter', 'setrlimit64',
+  'bus_descriptor_dup', 'cores_count', 'daemon_number', 'datadir_lock_time_ms', 'fault_check', 'flock',
+  'getpid', 'hello_check_process', 'memory_limit_bytes', 'sandbox_enter', 'setrlimit64',
   'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify', 'inherit_has_mark',
   # descriptors.c
   'close', 'fcntl64', 'epoll_create1', 'epoll_ctl', 'epoll_wait', 'epoll_pwait2', 'poll', 'eventfd', 'signalfd', 'read',
   'write', 'inherit_listen_fd', 'listener_open_local', 'accept4', 'getsockopt', 'recv', 'sendmsg', 'shutdown',
   'listen_at', 'socket', 'connect', 'setsockopt',
+  # handoff.c
+  'bus_handoff_listen', 'bus_handoff_accept', 'bus_handoff_connect', 'bus_handoff_send', 'bus_handoff_receive',
   # disk.c
   'statvfs64',
 ]
 # Those that the witness in each daemon sees:
 witnessed = {
   'storaged': ['history_add', 'memtable_flush', 'memtable_open', 'compact_step', 'file_resize', 'scan_walk', 'quota_update',
-    'fetch_must_wait', 'page_load_run', 'result_views_claim', 'storaged_on_install_ended'],
+    'fetch_must_wait', 'page_load_run', 'result_views_claim', 'storaged_on_install_ended', 'slot_writer_lend',
+    'slot_writer_send'],
   'raftd': ['raftd_flush'],
   'httpd': ['outage_at_turn_end'],
   'etcdd': ['outage_at_turn_end'],
@@ -26,14 +29,17 @@ witnessed = {
 
 simulated = {'implicit_include_directories': false}
 # A shared library, because libgcc.a has a __wrap_pthread_create that would otherwise be linked.
-machine_lib = shared_library('machine', 'machine/curl.c', 'machine/descriptors.c', 'machine/disk.c', 'machine/http.c',
-  'machine/network.c', 'machine/nng.c', 'machine/process.c', 'machine/scheduler.c', 'machine/system.c',
+machine_lib = shared_library('machine', 'machine/curl.c', 'machine/descriptors.c', 'machine/disk.c', 'machine/handoff.c',
+  'machine/http.c', 'machine/network.c', 'machine/nng.c', 'machine/process.c', 'machine/scheduler.c', 'machine/system.c',
   c_args: '-Wno-unused-parameter', dependencies: [common_dep, dl, curl.partial_dependency(compile_args: true)],
   link_args: '-Wl,--exclude-libs=ALL', # a daemon must not use this copy of common/
   override_options: ['b_lundef=false'], kwargs: simulated)
 
 # Besides main.c, only the sources that enforce a limit of small_limits.h are compiled again. They precede the libraries.
 modules = []
+# Apart from storaged's other sources, because the bus and the pager each have a struct frame.
+small_slots = static_library('small_slots', '../../../common/bus/bus_slots.c', 'witness_slots.c', dependencies: common_dep,
+  c_args: ['-DSMALL_SLOTS', '-include', meson.current_source_dir() / 'small_limits.h'], kwargs: simulated)
 foreach name, more : {
   'storaged': ['storaged/history/recent.c', 'storaged/serve/scan/walk.c', 'storaged/serve/snapshots.c',
     'storaged/store/checkpoint.c', 'storaged/tree/compact.c', 'storaged/tree/pager_commit.c', 'tests/search/cluster/witness.c'],
@@ -50,6 +56,7 @@ foreach name, more : {
     sources += '../../..' / source
   endforeach
   modules += shared_module(name, sources, name_prefix: '', link_with: machine_lib,
+    objects: name == 'storaged' ? small_slots.extract_all_objects(recursive: false) : [],
     dependencies: {'storaged': storaged_dep, 'raftd': raftd_dep, 'httpd': httpd_dep, 'etcdd': etcd_dep}[name],
     c_args: ['-DSMALL_' + name.to_upper(), '-include', meson.current_source_dir() / 'small_limits.h'],
     link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced + witnessed[name]), kwargs: simulated)

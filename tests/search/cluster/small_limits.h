@@ -9,6 +9,7 @@ extern struct small_limits {
     unsigned snapshot_chunk_bytes, recent_changes, watch_cache_chunks;
     unsigned scan_chunk_records, memtable_from_bytes, spare_pages, grow_pages;
     unsigned txn_read_bytes, range_kept_bytes;
+    unsigned memory_bytes_per_slot, slot_bytes, slot_body_bytes, slots_idle_ms;
 } small_limits;
 
 #if defined(SMALL_RAFTD)
@@ -42,6 +43,16 @@ extern struct small_limits {
 #define HISTORY_CHANGES_MAX small_limits.recent_changes
 #undef SNAPSHOTS_CHUNK_BYTES
 #define SNAPSHOTS_CHUNK_BYTES small_limits.snapshot_chunk_bytes
+
+#elif defined(SMALL_SLOTS)
+#undef LIMIT_BUS_MEMORY_BYTES_PER_SLOT
+#define LIMIT_BUS_MEMORY_BYTES_PER_SLOT small_limits.memory_bytes_per_slot
+#undef LIMIT_BUS_SLOT_BYTES
+#define LIMIT_BUS_SLOT_BYTES small_limits.slot_bytes
+#undef LIMIT_BUS_SLOT_BODY_BYTES_MIN
+#define LIMIT_BUS_SLOT_BODY_BYTES_MIN small_limits.slot_body_bytes
+#undef LIMIT_BUS_SLOTS_IDLE_MS
+#define LIMIT_BUS_SLOTS_IDLE_MS small_limits.slots_idle_ms
 
 #elif defined(SMALL_HTTPD) || defined(SMALL_ETCDD)
 #include "httpd/http/limits.h"

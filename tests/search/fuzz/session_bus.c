@@ -165,6 +165,14 @@ void session_send(uint64_t number, uint16_t type, const struct buffer *body)
     options->on_request(options->context, &request);
 }
 
+struct buffer *bus_reply_begin(const struct bus_route *route)
+{
+    static struct buffer reply;
+    (void)route;
+    reply.length = 0;
+    return &reply;
+}
+
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)
 {
     const struct link *link = link_find(route->link);

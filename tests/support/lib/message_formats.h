@@ -39,13 +39,33 @@
 #include <errno.h>
 #include <string.h>
 
-/* common/bus writes REFUSED. */
+/* common/bus writes these four messages. */
 struct refusal {
     uint16_t status;
     char reason[1024];
 };
 static const struct format refused_format = {
     sizeof(struct refusal), MEMBERS(MEMBER(refusal, status), MEMBER(refusal, reason))};
+struct slots_message {
+    uint64_t generation;
+    uint8_t count;
+    uint32_t slot_bytes;
+};
+static const struct format slots_format = {sizeof(struct slots_message),
+                                           MEMBERS(MEMBER(slots_message, generation),
+                                                   MEMBER(slots_message, count),
+                                                   MEMBER(slots_message, slot_bytes))};
+struct in_slot {
+    uint64_t generation;
+    uint8_t slot;
+    uint16_t type;
+    uint32_t body_bytes;
+};
+static const struct format in_slot_format = {
+    sizeof(struct in_slot), MEMBERS(MEMBER(in_slot, generation), MEMBER(in_slot, slot),
+                                    MEMBER(in_slot, type), MEMBER(in_slot, body_bytes))};
+static const struct format slots_read_format = {sizeof(uint64_t),
+                                                MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
 static const struct format *const message_formats[PROTO_NUMBERS_END] = {
 #define MESSAGE(number, name, from, to, kind, body_bytes_max, format) [number] = &format##_format,

@@ -31,6 +31,10 @@ unit_programs += {'unit/common/test_bus_tls': bus_tls_test}
 test('test_bus_tls', bus_tls_test, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50)
 test('test_bus_tls_nightly', bus_tls_test, suite: ['nightly', 'models'], timeout: 1200,
   env: {'CONURE_NIGHTLY': '1', 'CK_RUN_CASE': 'test_bus_tls_carries_many_small_frames', 'CK_TIMEOUT_MULTIPLIER': '20'})
+bus_slots_test = executable('test_bus_slots', 'test_bus_slots.c', link_with: bus_fixture, dependencies: [bus_dep, check],
+  link_args: '-Wl,--wrap=clock_monotonic_ms,--wrap=memory_limit_bytes,--wrap=memfd_create,--wrap=mmap64,--wrap=fcntl64',
+  implicit_include_directories: false)
+test('test_bus_slots', bus_slots_test, suite: ['unit', 'common', 'threads'], timeout: 300)
 foreach name : [
   'test_bus',
   'test_bus_eagain',

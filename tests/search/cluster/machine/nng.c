@@ -140,7 +140,8 @@ void nng_stream_dialer_dial(nng_stream_dialer *dialer, nng_aio *aio)
 
 int nng_stream_get_uint64(nng_stream *stream, const char *name, uint64_t *ret_pid)
 {
-    *ret_pid = PROCESS_ID;
+    const struct process *peer = stream->endpoint.stream->peer->owner; /* NULL: not accepted yet */
+    *ret_pid = peer ? (uint64_t)process_peer_id(peer) : PROCESS_ID;
     return 0;
 }
 

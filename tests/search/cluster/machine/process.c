@@ -171,7 +171,7 @@ REPLACE(void *, mmap64, void *address, size_t bytes, int protection, int flags, 
     struct mapping *mapping = memory_new(sizeof(*mapping));
     *mapping = (struct mapping){mmap(address, bytes, protection, flags, fd, at), bytes,
                                 protection == PROT_READ ? fd : -1, at};
-    if (running_process()->machine->are_maps_lost)
+    if (running_process()->machine->are_maps_lost && running_process()->daemon == STORAGED)
         map_again(mapping, true);
     LIST_INSERT_HEAD(&running_process()->mappings, mapping, link);
     return mapping->address;

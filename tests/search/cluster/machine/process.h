@@ -13,7 +13,7 @@
     type __wrap_##name(__VA_ARGS__)
 
 #define NODES_MAX 5u
-#define PROCESS_ID 1000 /* of every process, so the daemons accept each other without file locks */
+#define PROCESS_ID 1000 /* what getpid returns in every process */
 #define EXIT_KILLED (-1)
 
 enum daemon { STORAGED, RAFTD, HTTPD, ETCDD, DAEMONS };
@@ -56,6 +56,12 @@ struct machine {
 #define FOR_EACH_PROCESS(each, machine)                                                            \
     for (struct process *each = (machine)->processes;                                              \
          each < (machine)->processes + (machine)->processes_count; each++)
+
+/* The pid by which the other end of a Unix socket knows the process. */
+static inline pid_t process_peer_id(const struct process *process)
+{
+    return PROCESS_ID + 1 + (pid_t)(process - process->machine->processes);
+}
 
 extern struct machine machines[NODES_MAX + 1];
 #define CLIENT_MACHINE (&machines[NODES_MAX])

@@ -119,10 +119,12 @@ REPLACE(int, sem_post, int *count)
 
 CONSTANT(int, atexit, 0)
 CONSTANT(int, bus_descriptor_dup, -1) /* the bus then receives through nng */
+CONSTANT(unsigned, cores_count, running_process()->machine->number % 2 ? 8 : 2)
 CONSTANT(unsigned, daemon_number, running_process()->number)
 CONSTANT(int, fault_check, 0) /* its mutex would change the run in a build with fault points */
 CONSTANT(int, flock, 0)
 CONSTANT(int, getpid, PROCESS_ID)
+CONSTANT(int, hello_check_process, 0) /* there are no file locks */
 CONSTANT(uint64_t, memory_limit_bytes, 1u << 30)
 CONSTANT(int, sandbox_enter, 0)
 CONSTANT(int, setrlimit64, 0)
@@ -132,7 +134,7 @@ CONSTANT(int, inherit_shared_fd, running_process()->machine->shared_fd)
 /* The address space is small, because all stores map their files into the same one. */
 REPLACE(int, getrlimit64, int resource, struct rlimit *ret_limit)
 {
-    ret_limit->rlim_cur = ret_limit->rlim_max = resource == RLIMIT_AS ? 1ull << 34 : 1u << 16;
+    ret_limit->rlim_cur = ret_limit->rlim_max = resource == RLIMIT_NOFILE ? 1u << 16 : 1ull << 34;
     return 0;
 }
 

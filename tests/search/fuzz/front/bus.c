@@ -270,6 +270,14 @@ bool bus_server_deliver(struct bus_server *server, uint64_t name)
     return true;
 }
 
+struct buffer *bus_reply_begin(const struct bus_route *route)
+{
+    static struct buffer reply;
+    (void)route;
+    reply.length = 0;
+    return &reply;
+}
+
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)
 {
     if (route->server && route->link == route->server->link)
