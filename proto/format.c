@@ -2,11 +2,13 @@
 
 #include "proto/format_table.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 const struct format empty_format = {0, NO_MEMBERS};
+const uint8_t format_gap[1];
 
 /* ---- members ---- */
 
@@ -73,14 +75,19 @@ int format_decode(struct wire_reader *body, const struct format *format, void *r
 
 /* ---- lists ---- */
 
+/* The length of the member that was written at `at`. */
+static size_t written_bytes(const struct format_member *member, const uint8_t *at)
+{
+    return member->bytes || member->kind == FORMAT_SINCE ? member->bytes
+                                                         : sizeof(uint32_t) + wire_load_u32(at);
+}
+
 /* Returns the bytes in front of the list, whose length varies if the head contains texts. */
 static size_t head_bytes(const struct buffer *message, const struct format *format)
 {
     size_t at = 0;
     for (const struct format_member *member = format->members; member->size; member++)
-        at += member->bytes || member->kind == FORMAT_SINCE
-                  ? member->bytes
-                  : sizeof(uint32_t) + wire_load_u32(message->bytes + at);
+        at += written_bytes(member, message->bytes + at);
     return at;
 }
 
@@ -109,6 +116,19 @@ void format_add(struct buffer *into, const struct format *format, const void *re
     uint8_t *count = into->bytes + head_bytes(into, format);
     wire_store_u32(count, wire_load_u32(count) + 1);
     format_put(into, format->record, record);
+}
+
+uint8_t *format_add_with_gap(struct buffer *into, const struct format *format, const void *record)
+{
+    const struct format_member *member = format->record->members;
+    size_t at = into->length;
+    format_add(into, format, record);
+    for (; member->kind != FORMAT_BLOB || member_pointer_of(member, record) != format_gap;
+         member++) {
+        assert(member->size);
+        at += written_bytes(member, into->bytes + at);
+    }
+    return into->bytes + at + sizeof(uint32_t);
 }
 
 void format_finish(struct buffer *into, const struct format *format, const void *head)

@@ -57,8 +57,9 @@ ALWAYS_INLINE void member_put(struct buffer *into, const struct format_member *m
         struct bytes content = member_content_of(member, value);
         if (kind == FORMAT_TEXT || kind == FORMAT_BLOB || kind == FORMAT_COPY)
             wire_store_u32(buffer_extend(into, sizeof(uint32_t)), (uint32_t)content.length);
-        if (content.length)
-            memcpy(buffer_extend(into, content.length), content.bytes, content.length);
+        uint8_t *at = content.length ? buffer_extend(into, content.length) : NULL;
+        if (at && content.bytes != format_gap)
+            memcpy(at, content.bytes, content.length);
     }
 }
 

@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "storaged/history/past.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -274,6 +275,13 @@ int range_load(struct range *range, struct tree_record *record)
         return past_load(range->cursor.view, changed->revision, changed->ordinal, record);
     cursor_prefetch(&range->cursor, range->span.is_reverse ? BACKWARD : FORWARD);
     return cursor_load(&range->cursor, record);
+}
+
+int range_copy_value(struct range *range, uint8_t *into)
+{
+    assert(!range->is_old);
+    cursor_prefetch(&range->cursor, range->span.is_reverse ? BACKWARD : FORWARD);
+    return cursor_copy_value(&range->cursor, into);
 }
 
 /* ---- scouts ---- */

@@ -77,6 +77,8 @@ bool range_scout(const struct range *range, const struct view *view,
 int range_peek(struct range *range, struct tree_record *ret_record);
 /* Reads the value of the record that range_peek has returned. */
 int range_load(struct range *range, struct tree_record *record);
+/* Instead, copies the value as tree_copy_value does, if that record has a plain run. */
+int range_copy_value(struct range *range, uint8_t *into);
 /* Moves to the record after this one, which range_peek has returned. */
 int range_next(struct range *range, const struct tree_record *record);
 /* The length of the folder that contains the key, up to and including the delimiter; 0: it is in none.

@@ -90,6 +90,13 @@ static int walk_load(struct walk *walk)
                       : memtable_load(&walk->store->memtable, &walk->path, &walk->record);
 }
 
+/* The current record has a plain run. */
+static int walk_copy_value(struct walk *walk, uint8_t *into)
+{
+    return walk->view ? cursor_copy_value(&walk->cursor, into)
+                      : tree_copy_value(walk->store->memtable.keys, &walk->path.tree, into);
+}
+
 static struct scout_range range_of(const struct eval_item *item, uint64_t records)
 {
     return item->flags & EVAL_REVERSE
@@ -173,21 +180,32 @@ static size_t value_bytes_of(const struct walk *walk)
     return walk->item->flags & EVAL_KEYS_ONLY ? 0 : walk->record.value.length;
 }
 
+/* A long value gets a frame instead, in which it stays verified for the next read. */
+static bool copies_from_file(const struct walk *walk)
+{
+    size_t bytes = value_bytes_of(walk);
+    return walk->record.is_plain && bytes && bytes <= PAGER_SHORT_VALUE_BYTES;
+}
+
 static int add_record(struct walk *walk, struct buffer *chunk)
 {
     struct scan_record record = {.revision = walk->record.revision,
                                  .value_bytes = value_bytes_of(walk)};
-    int code = record.value_bytes ? walk_load(walk) : 0;
+    bool copies_value = copies_from_file(walk);
+    int code = record.value_bytes && !copies_value ? walk_load(walk) : 0;
     if (!code)
         code = lineage_read(&walk->lineages, &walk->record, &record.lineage);
     if (code)
         return code;
     record.key = walk->record.key.bytes;
     record.key_bytes = walk->record.key.length;
-    record.value = walk->record.value.bytes;
-    eval_chunk_add(chunk, &record);
+    record.value = copies_value ? format_gap : walk->record.value.bytes;
+    if (copies_value)
+        code = walk_copy_value(walk, format_add_with_gap(chunk, &eval_chunk_format, &record));
+    else
+        eval_chunk_add(chunk, &record);
     pager_release_short_value(walk->store->pager, (struct bytes){record.value, record.value_bytes});
-    return walk_next(walk);
+    return code ? code : walk_next(walk);
 }
 
 /* Counts all keys of a walk that has one, but stops somewhere above `keys_max`. */

@@ -5,6 +5,7 @@
 #include "storaged/tree/memtable.h"
 #include "storaged/tree/page_loader.h"
 
+#include <assert.h>
 #include <errno.h>
 
 struct cursor cursor_of(const struct view *view)
@@ -155,6 +156,13 @@ int cursor_load(struct cursor *cursor, struct tree_record *ret_record)
     int code = check(cursor);
     return code ? code
                 : position_load(cursor->is_recent ? &cursor->recent : &cursor->tree, ret_record);
+}
+
+int cursor_copy_value(struct cursor *cursor, uint8_t *into)
+{
+    int code = check(cursor);
+    assert(!cursor->is_recent && cursor->tree.is_on_record); /* the memtable has no runs */
+    return code ? code : tree_copy_value(&cursor->tree.tree, &cursor->tree.path, into);
 }
 
 int cursor_peek(struct cursor *cursor, struct tree_record *ret_record)

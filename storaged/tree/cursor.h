@@ -39,6 +39,8 @@ int cursor_previous(struct cursor *cursor);
  * cursor_peek does not read overflow values (value.bytes is NULL). */
 int cursor_load(struct cursor *cursor, struct tree_record *ret_record);
 int cursor_peek(struct cursor *cursor, struct tree_record *ret_record);
+/* As tree_copy_value. */
+int cursor_copy_value(struct cursor *cursor, uint8_t *into);
 /* The large value of the next record in this direction will be read soon. */
 void cursor_prefetch(struct cursor *cursor, enum direction direction);
 

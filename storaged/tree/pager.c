@@ -158,17 +158,37 @@ static bool value_exists(struct pager *pager, struct page_ref ref, uint32_t page
            frame_of(bytes)->pages == pages;
 }
 
+static bool check_value_run(struct pager *pager, struct page_ref ref, size_t bytes)
+{
+    bool exists = value_exists(pager, ref, page_plain_run_of_bytes(bytes));
+    if (!exists)
+        (void)pager_set_damage(pager, ref.number,
+                               "it is not the run of the value that refers to it");
+    return exists;
+}
+
 const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                 uint64_t hash)
 {
-    if (!value_exists(pager, ref, page_plain_run_of_bytes(bytes)))
-        return pager_set_damage(pager, ref.number,
-                                "it is not the run of the value that refers to it");
+    if (!check_value_run(pager, ref, bytes))
+        return NULL;
     if (!is_written(pager, ref))
         return pager->frames[ref.number];
     if (pager->scout && !scout_finds(pager, ref.number, page_plain_run_of_bytes(bytes)))
         return NULL;
     return pager_verify_value(pager, ref, bytes, hash);
+}
+
+bool pager_copy_value(struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+                      uint8_t *into)
+{
+    assert(!pager->scout);
+    if (!check_value_run(pager, ref, bytes))
+        return false;
+    if (is_written(pager, ref))
+        return pager_copy_verified(pager, ref, bytes, hash, into);
+    memcpy(into, pager->frames[ref.number], bytes);
+    return true;
 }
 
 void pager_prefetch(const struct pager *pager, struct page_ref ref)

@@ -59,6 +59,10 @@ const uint8_t *pager_try_read(struct pager *pager, struct page_ref ref, enum pag
 /* As pager_read, for a plain run with a value of `bytes` bytes. */
 const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                 uint64_t hash);
+/* The same without a frame: copies the value to `into`, and verifies this copy. Not for scouts. If it returns
+ * false, `into` has arbitrary bytes, which must be discarded. */
+bool pager_copy_value(struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+                      uint8_t *into);
 /* Pages that were read take memory until they are released. So a loop that may read any number of them
  * gets pager_verified_pages before it begins, and passes that to pager_trim_verified in each round.
  * This releases the pages that were read since, if they are more than PAGER_VERIFIED_PAGES_SOFT. */
@@ -69,6 +73,7 @@ void pager_trim_verified(struct pager *pager, uint64_t kept_pages);
 void pager_release_value(struct pager *pager, const uint8_t *value);
 /* The same for a key that may be read again soon. Verifying a short value again costs less than verifying
  * the leaves that it would displace. */
+#define PAGER_SHORT_VALUE_BYTES (2 * PAGE_BYTES)
 void pager_release_short_value(struct pager *pager, struct bytes value);
 /* For the event loop, when no page is in use. Also releases all of them every PAGER_VERIFIED_MS, so
  * that the damage of a page is noticed even if it is read all the time. */

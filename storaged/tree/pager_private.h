@@ -153,6 +153,8 @@ void pager_unguard(struct pager *pager);
 const uint8_t *pager_verify(struct pager *pager, struct page_ref ref);
 const uint8_t *pager_verify_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                   uint64_t hash);
+bool pager_copy_verified(struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+                         uint8_t *into);
 /* An earlier result of pager_verify. NULL: there is none, or it was released. */
 const uint8_t *pager_find_verified(struct pager *pager, struct page_ref ref);
 void pager_release_verified(struct pager *pager, uint64_t kept_pages);

@@ -3,7 +3,7 @@
  * The kernel may evict a page of the map at any moment, and read it from the disk again, where it may
  * have gone bad. So the map is never used in place: a page is copied to a frame, and the frame is
  * verified. Pages that are needed again and again cost nothing more, because the frames are kept for
- * a moment.
+ * a moment. A value that only goes into a reply needs no frame: it is copied there, and verified there.
  *
  * A reference always means the same content, so a frame never becomes outdated. The frames form a
  * stack, and a hash table finds them by reference. The top of the stack is the first one of its
@@ -66,7 +66,7 @@ void pager_release_value(struct pager *pager, const uint8_t *value)
 
 void pager_release_short_value(struct pager *pager, struct bytes value)
 {
-    if (value.length <= 2 * PAGE_BYTES)
+    if (value.length <= PAGER_SHORT_VALUE_BYTES)
         pager_release_value(pager, value.bytes);
 }
 
@@ -144,6 +144,23 @@ const uint8_t *pager_verify(struct pager *pager, struct page_ref ref)
     return keep_unless(pager, frame, flaw_of(pager, frame, ref));
 }
 
+static const char *flaw_of_value(struct bytes copy, uint64_t hash)
+{
+    return record_value_hash(copy) == hash
+               ? NULL
+               : "its value does not match the hash in the reference to it";
+}
+
+bool pager_copy_verified(struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+                         uint8_t *into)
+{
+    memcpy(into, pager->map + ref.number * PAGE_BYTES, bytes);
+    const char *flaw = flaw_of_value((struct bytes){into, bytes}, hash);
+    if (flaw)
+        (void)pager_set_damage(pager, ref.number, flaw);
+    return !flaw;
+}
+
 const uint8_t *pager_verify_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                   uint64_t hash)
 {
@@ -155,7 +172,5 @@ const uint8_t *pager_verify_value(struct pager *pager, struct page_ref ref, size
             return frame->bytes;
     frame = copy_from_map(pager, ref.number, bytes);
     frame->plain_transaction = ref.transaction;
-    bool matches = record_value_hash((struct bytes){frame->bytes, bytes}) == hash;
-    return keep_unless(pager, frame,
-                       matches ? NULL : "its value does not match the hash in the reference to it");
+    return keep_unless(pager, frame, flaw_of_value((struct bytes){frame->bytes, bytes}, hash));
 }

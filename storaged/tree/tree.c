@@ -227,6 +227,19 @@ int tree_load(struct tree *tree, const struct tree_path *path, struct tree_recor
     return tree_load_value(tree, at, ret_record);
 }
 
+int tree_copy_value(struct tree *tree, const struct tree_path *path, uint8_t *into)
+{
+    const uint8_t *at = path_record(tree, path);
+    struct tree_record record;
+    if (!at)
+        return -EBADMSG;
+    record_decode(at, &record);
+    assert(record.is_plain);
+    bool is_copied =
+        pager_copy_value(tree->pager, record_run(at), record.value.length, record.value_hash, into);
+    return is_copied ? 0 : -EBADMSG;
+}
+
 void tree_prefetch_value(struct tree *tree, const struct tree_path *path, int distance)
 {
     const uint8_t *page = pager_read(tree->pager, path->refs[tree->depth - 1], PAGE_LEAF);

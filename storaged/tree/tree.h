@@ -70,6 +70,8 @@ void tree_search_many(struct tree *tree, struct tree_search *searches, unsigned 
 int tree_peek(struct tree *tree, const struct tree_path *path, struct tree_record *ret_record);
 /* Reads the record with its value. */
 int tree_load(struct tree *tree, const struct tree_path *path, struct tree_record *ret_record);
+/* Copies the value of a record with a plain run, as pager_copy_value does. */
+int tree_copy_value(struct tree *tree, const struct tree_path *path, uint8_t *into);
 
 /* Begins to fetch the overflow value of the record `distance` slots away from the memory, if that is in
  * the same leaf. Each value has a page of its own, so the processor cannot guess the next one. */

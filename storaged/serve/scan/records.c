@@ -25,11 +25,14 @@ static bool loads_values(const struct records *records)
 static int add(struct scan *scan, struct tree_record *record, struct buffer *chunk)
 {
     struct records *records = scan->state;
-    int code = record->revision && loads_values(records) ? range_load(&scan->range, record) : 0;
+    bool needs_value = record->revision && loads_values(records);
+    /* A text search has already loaded the value. */
+    bool copies_value = needs_value && record->is_plain && !record->value.bytes;
+    int code = needs_value && !copies_value ? range_load(&scan->range, record) : 0;
     struct scan_record line = {.revision = record->revision,
                                .key = record->key.bytes + scan->prefix_bytes,
                                .key_bytes = record->key.length - scan->prefix_bytes,
-                               .value = record->value.bytes,
+                               .value = copies_value ? format_gap : record->value.bytes,
                                .value_bytes = records->has_values ? record->value.length : 0};
     uint8_t size[4];
     if (records->sizes_only) {
@@ -41,6 +44,9 @@ static int add(struct scan *scan, struct tree_record *record, struct buffer *chu
         line.lineage = lineage_of_replaced(scan->range.next_changed->old_lineage, record->revision);
     else if (records->with_lineage && !code)
         code = lineage_read(&records->lineages, record, &line.lineage);
+    if (!code && copies_value)
+        return range_copy_value(&scan->range,
+                                format_add_with_gap(chunk, &scan_chunk_format, &line));
     if (!code)
         scan_chunk_add(chunk, &line);
     if (loads_values(records))

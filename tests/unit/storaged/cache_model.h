@@ -87,6 +87,13 @@ WRAP(const uint8_t *, pager_read_value, struct pager *pager, struct page_ref ref
     return __real_pager_read_value(pager, ref, bytes, hash);
 }
 
+WRAP(bool, pager_copy_value, struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+     uint8_t *into)
+{
+    model_read(pager, ref, page_plain_run_of_bytes(bytes));
+    return __real_pager_copy_value(pager, ref, bytes, hash, into);
+}
+
 WRAP(bool, pager_is_cached, const struct pager *pager, uint64_t number, uint64_t pages)
 {
     bool is_cached = true;

@@ -124,20 +124,20 @@ test('test_balance', executable('storaged_test_balance', 'tree/test_balance.c', 
 test('test_frames', executable('storaged_test_frames', 'tree/test_frames.c', dependencies: [storaged_dep, check],
   link_args: '-Wl,--wrap=clock_monotonic_ms,--wrap=munmap', implicit_include_directories: false), suite: ['unit', 'storaged'], timeout: 120)
 read_work = executable('storaged_test_read_work', 'serve/test_read_work.c', dependencies: [storaged_dep, check],
-  link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=change_read,--wrap=watch_accepts,' +
+  link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_copy_value,--wrap=change_read,--wrap=watch_accepts,' +
     '--wrap=key_list_first_from,--wrap=key_list_last_before,--wrap=text_search_finds,--wrap=steps_begin',
   implicit_include_directories: false)
 test('test_read_work', read_work, suite: ['unit', 'storaged', 'thorough'], timeout: 300, env: {'CONURE_MEMTABLE': '1'})
 test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout: 2400,
   env: {'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
-cache_model_wraps = '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=scout_begin,' \
+cache_model_wraps = '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_copy_value,--wrap=pager_is_cached,--wrap=scout_begin,' \
   + '--wrap=pager_try_read,--wrap=page_load_of,--wrap=getrusage,--wrap=memory_limit_bytes'
 test('test_fetcher', executable('storaged_test_fetcher', 'store/test_fetcher.c', dependencies: [storaged_dep, check],
   link_args: cache_model_wraps + ',--wrap=loop_now_ms,--wrap=page_load_run,--wrap=page_load_of_next_part'
     + ',--wrap=pace_note,--wrap=nanosleep',
   implicit_include_directories: false), suite: ['unit', 'storaged', 'threads'], timeout: 120)
 test('test_scout_work', executable('storaged_test_scout_work', 'serve/test_scout_work.c', dependencies: [storaged_dep, check],
-  link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=steps_begin',
+  link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_copy_value,--wrap=pager_is_cached,--wrap=steps_begin',
   implicit_include_directories: false), suite: ['unit', 'storaged', 'thorough'], timeout: 300)
 scouted_pages = executable('storaged_test_scouted_pages', 'test_scouted_pages.c', dependencies: [storaged_dep, check],
   link_args: cache_model_wraps + ',--wrap=tree_make_space,--wrap=tree_merge_path,--wrap=recorder_scout,' +

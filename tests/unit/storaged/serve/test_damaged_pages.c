@@ -227,6 +227,70 @@ START_TEST(test_damaged_page_changes_no_reply)
 }
 END_TEST
 
+static struct wire_reader list_values(void)
+{
+    struct scan_open open = {.flags = 0};
+    return caller_call(&caller, PROTO_SCAN_OPEN, scan_open_message(&open), PROTO_SCAN_CHUNK);
+}
+
+static struct wire_reader read_in_transaction(uint8_t flags)
+{
+    struct buffer command = {0};
+    eval_put_head(&command, &(struct eval_head){.records_bytes_max = 60000}, 2);
+    eval_put_item(&command, &(struct eval_item){EVAL_BEGIN});
+    eval_put_item(&command, &(struct eval_item){EVAL_RANGE, flags, .branch = eval_then(0),
+                                                .key = (const uint8_t *)"a", .key_bytes = 1});
+    struct evaluate call = {.command = command.bytes, .command_bytes = command.length};
+    struct wire_reader reply =
+        caller_call(&caller, PROTO_EVALUATE, evaluate_message(&call), PROTO_EVALUATED);
+    buffer_free(&command);
+    return reply;
+}
+
+static struct wire_reader get_in_transaction(void)
+{
+    return read_in_transaction(0);
+}
+
+static struct wire_reader list_in_transaction(void)
+{
+    return read_in_transaction(EVAL_HAS_END);
+}
+
+/* These values are verified only after they were copied into the reply. */
+START_TEST(test_damaged_value_leaves_no_byte_in_a_reply)
+{
+    enum { BYTES = 2 * PAGE_BYTES };
+    struct wire_reader (*const reads[])(void) = {list_values, get_in_transaction,
+                                                 list_in_transaction};
+    caller_open(&caller);
+    struct store *store = caller_store(&caller);
+    pager_begin_plain_runs(store_pager(store));
+    for (const char *key = "abc"; *key; key++) {
+        fill_value(value, BYTES, (unsigned)*key);
+        (void)put(store, key, 1, value, BYTES);
+    }
+    checkpoint(store);
+    for (unsigned i = 0; i < sizeof(reads) / sizeof(*reads); i++) {
+        struct wire_reader intact = reads[i]();
+        uint32_t checksum = crc32c(0, intact.at, intact.left);
+        size_t refusals = 0, value_pages = intact.left / PAGE_BYTES;
+        ck_assert_uint_ge(value_pages, 2);
+        for (uint64_t page = 0; page < pager_pages(store_pager(store)); page++) {
+            flip_bit(store, page);
+            struct wire_reader reply = reads[i]();
+            bool is_refused = reply.left < 100 && wire_load_u16(reply.at) == PROTO_STATUS_DAMAGED;
+            ck_assert_msg(is_refused || crc32c(0, reply.at, reply.left) == checksum,
+                          "read %u, page %u", i, (unsigned)page);
+            refusals += is_refused;
+            flip_bit(store, page);
+        }
+        ck_assert_uint_gt(refusals, value_pages); /* and their leaf */
+    }
+    caller_close(&caller);
+}
+END_TEST
+
 START_TEST(test_lease_that_a_new_leader_could_not_read_expires_later)
 {
     struct buffer command = {0};
@@ -313,4 +377,4 @@ END_TEST
 UNIT_MAIN("damaged_pages", test_gets_of_old_revisions_keep_no_copies_of_short_runs,
           test_entry_that_needs_a_damaged_page_ends_the_process_at_once,
           test_lease_that_a_new_leader_could_not_read_expires_later,
-          test_damaged_page_changes_no_reply)
+          test_damaged_page_changes_no_reply, test_damaged_value_leaves_no_byte_in_a_reply)

@@ -78,6 +78,13 @@ WRAP(const uint8_t *, pager_read_value, struct pager *pager, struct page_ref ref
     return __real_pager_read_value(pager, ref, bytes, hash);
 }
 
+WRAP(bool, pager_copy_value, struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+     uint8_t *into)
+{
+    add_value(ref, bytes);
+    return __real_pager_copy_value(pager, ref, bytes, hash, into);
+}
+
 WRAP(int, change_read, struct bytes block, size_t *at, struct change_place *place,
      struct change *ret_change)
 {

@@ -80,6 +80,13 @@ WRAP(const uint8_t *, pager_read_value, struct pager *pager, struct page_ref ref
     return __real_pager_read_value(pager, ref, bytes, hash);
 }
 
+WRAP(bool, pager_copy_value, struct pager *pager, struct page_ref ref, size_t bytes, uint64_t hash,
+     uint8_t *into)
+{
+    note_read(pager, ref.number);
+    return __real_pager_copy_value(pager, ref, bytes, hash, into);
+}
+
 WRAP(void, steps_begin, struct steps *steps, struct steps_work *work, steps_fn *fn, fetch_fn *scout,
      void *context)
 {
