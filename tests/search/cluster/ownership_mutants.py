@@ -29,7 +29,7 @@ OWNERSHIP_MUTANTS = [
         SCANS_FROM_1, SCANS_WITHOUT_OWNERS,
     ]),
     ("a slot is free before the front end has read its reply", "a get of .* returns|is read as|a list returns", [
-        ("common/bus/bus_slots.c", "writer->generations[writer->lent] = ++writer->generation;", "++writer->generation;"),
+        ("common/bus/bus_slots.c", "writer->generations[writer->lent] = ++writer", "++writer"),
         ("common/bus/bus_slots.c", "!has_generation(slots, slot, generation) ||", ""),
     ]),
     ("a call has the id of an earlier one in its slot", "is acknowledged at", [
