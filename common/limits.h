@@ -61,17 +61,20 @@
 /* Replies that a client has not read. The server accepts no further calls from it until it has read
  * some. */
 #define LIMIT_BUS_ANSWERS_BYTES_MAX LIMIT_FRAME_BODY_BYTES_MAX
-/* The slots in which storaged builds large replies for one front end (common/bus/bus_slots.h). A node has
- * one for each so many bytes of its memory, between these two counts: one is needed to read while the
- * next is written, and a front end rarely has more than eight large replies in flight. A slot takes a whole
- * batch, and only its used pages are resident. A reply that finds no free slot, or outgrows its slot,
- * passes through the socket. */
-#define LIMIT_BUS_MEMORY_BYTES_PER_SLOT (128u << 20)
+/* The slots in which storaged builds large replies (common/bus/bus_slots.h). A node has one for each so many
+ * bytes of its memory, and its front ends share them evenly. A front end gets none rather than one, because
+ * it reads a reply while the next is written, and it rarely has more than eight large replies in flight. A
+ * slot takes a whole batch, and only its used pages are resident. A reply that finds no free slot, or
+ * outgrows its slot, passes through the socket. */
+#define LIMIT_BUS_MEMORY_BYTES_PER_SLOT (64u << 20)
 #define LIMIT_BUS_SLOTS_MIN 2u
 #define LIMIT_BUS_SLOTS_MAX 8u
 #define LIMIT_BUS_SLOT_BYTES (2 * LIMIT_BATCH_BYTES_SOFT)
 /* A smaller reply costs little in the socket, so it leaves the slots to others. */
 #define LIMIT_BUS_SLOT_BODY_BYTES_MIN (16u << 10)
+/* With a lower `ulimit -n`, there are no slots, because their descriptor for each front end could be the
+ * one that a connection needs. */
+#define LIMIT_BUS_SLOTS_OPEN_FILES_MIN 256u
 /* Slots that were not used during one such period are returned to the system. After the system has refused
  * them, the next attempt waits as long. */
 #define LIMIT_BUS_SLOTS_IDLE_MS 10000u

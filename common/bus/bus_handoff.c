@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -43,8 +44,11 @@ static int keep_unless(bool has_failed, int fd)
 int bus_handoff_listen(const char *path)
 {
     struct sockaddr_un address;
-    int fd = open_socket(path, &address);
+    struct rlimit files;
     (void)unlink(path);
+    if (getrlimit(RLIMIT_NOFILE, &files) || files.rlim_cur < LIMIT_BUS_SLOTS_OPEN_FILES_MIN)
+        return -1;
+    int fd = open_socket(path, &address);
     return keep_unless(fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof(address)) ||
                            listen(fd, LIMIT_BUS_PEERS_MAX),
                        fd);

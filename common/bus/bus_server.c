@@ -48,6 +48,7 @@ struct bus_server {
     struct bus_server_counters counters;
     struct link *greeting; /* during on_hello */
     int handoff_fd;        /* listens at slots_path; -1: there are no slots */
+    struct slot_pool slot_pool;
     /* The two buffers of bus_reply_begin. The second one is empty unless a handler is using it. */
     struct buffer heap_reply, slot_reply;
     size_t slot_capacity; /* of the second one, when it was lent */
@@ -70,8 +71,7 @@ static void server_accept_handoffs(struct bus_server *server)
                 (!newest || link->number > newest->number))
                 newest = link;
         if (newest && !newest->slots)
-            newest->slots =
-                slot_writer_new(server->options.loop, newest->stream, server->options.epoch, fd);
+            newest->slots = slot_writer_new(&server->slot_pool, newest->stream, fd);
         else
             (void)close(fd);
     }
@@ -539,6 +539,7 @@ int bus_server_new(struct bus_server **ret_server, const struct bus_server_optio
         free(server);
         return error_set_errno(error, code, "cannot set up the server at %s", options->url);
     }
+    server->slot_pool = (struct slot_pool){.loop = options->loop, .epoch = options->epoch};
     server->handoff_fd = options->slots_path ? bus_handoff_listen(options->slots_path) : -1;
     code = server_listen(server);
     if (code) {

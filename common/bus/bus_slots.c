@@ -105,7 +105,7 @@ static void slots_send(const struct slots *slots, uint16_t type, uint64_t correl
 
 struct slot_writer {
     struct slots slots;
-    struct loop *loop;
+    struct slot_pool *pool;
     uint64_t generation; /* the last one that was sent */
     uint64_t read;       /* from the last SLOTS_READ */
     uint64_t generations[LIMIT_BUS_SLOTS_MAX];
@@ -115,12 +115,14 @@ struct slot_writer {
         timer; /* set while there are slots, and for a while after they were refused */
 };
 
-struct slot_writer *slot_writer_new(struct loop *loop, struct bus_stream *stream, uint64_t epoch,
+struct slot_writer *slot_writer_new(struct slot_pool *pool, struct bus_stream *stream,
                                     int handoff_fd)
 {
     struct slot_writer *writer = memory_new(sizeof(*writer));
-    *writer = (struct slot_writer){
-        .slots = {stream, epoch, handoff_fd}, .loop = loop, .generation = entropy_counter_start()};
+    *writer = (struct slot_writer){.slots = {stream, pool->epoch, handoff_fd},
+                                   .pool = pool,
+                                   .generation = entropy_counter_start()};
+    pool->writers_count++;
     return writer;
 }
 
@@ -128,7 +130,9 @@ void slot_writer_free(struct slot_writer *writer)
 {
     if (!writer)
         return;
-    loop_timer_cancel(writer->loop, &writer->timer);
+    loop_timer_cancel(writer->pool->loop, &writer->timer);
+    writer->pool->writers_count--;
+    writer->pool->slots_count -= writer->slots.count;
     slots_close(&writer->slots);
     free(writer);
 }
@@ -152,6 +156,7 @@ static void writer_on_period_end(void *context)
     if (writer->was_used) {
         writer_watch_use(writer);
     } else if (writer->slots.memory) {
+        writer->pool->slots_count -= writer->slots.count;
         slots_unmap(&writer->slots);
         writer_announce(writer);
     }
@@ -160,8 +165,8 @@ static void writer_on_period_end(void *context)
 static void writer_watch_use(struct slot_writer *writer)
 {
     writer->was_used = false;
-    loop_timer_set(writer->loop, &writer->timer,
-                   loop_now_ms(writer->loop) + LIMIT_BUS_SLOTS_IDLE_MS, writer_on_period_end,
+    loop_timer_set(writer->pool->loop, &writer->timer,
+                   loop_now_ms(writer->pool->loop) + LIMIT_BUS_SLOTS_IDLE_MS, writer_on_period_end,
                    writer);
 }
 
@@ -174,11 +179,9 @@ static bool resize(int fd, size_t bytes)
 }
 
 /* After the seals, only the server's existing mapping can change the memory. */
-static bool writer_share(struct slot_writer *writer, int fd)
+static bool writer_share(struct slot_writer *writer, int fd, uint8_t count)
 {
     struct slots *slots = &writer->slots;
-    uint64_t affordable = memory_limit_bytes() / LIMIT_BUS_MEMORY_BYTES_PER_SLOT;
-    uint8_t count = (uint8_t)MIN(MAX(affordable, LIMIT_BUS_SLOTS_MIN), LIMIT_BUS_SLOTS_MAX);
     if (!resize(fd, (size_t)count * LIMIT_BUS_SLOT_BYTES) ||
         !slots_map(slots, fd, PROT_READ | PROT_WRITE, count, LIMIT_BUS_SLOT_BYTES) ||
         fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_FUTURE_WRITE | F_SEAL_SEAL))
@@ -190,16 +193,27 @@ static bool writer_share(struct slot_writer *writer, int fd)
     return bus_handoff_send(slots->handoff_fd, fd);
 }
 
+/* An even share of the node's slots, unless others took more while there were fewer clients. */
+static uint8_t pool_share(const struct slot_pool *pool)
+{
+    uint64_t total = memory_limit_bytes() / LIMIT_BUS_MEMORY_BYTES_PER_SLOT;
+    assert(pool->slots_count <= total);
+    uint64_t share = MIN(total / pool->writers_count, total - pool->slots_count);
+    return share < LIMIT_BUS_SLOTS_MIN ? 0 : (uint8_t)MIN(share, LIMIT_BUS_SLOTS_MAX);
+}
+
 static void writer_offer(struct slot_writer *writer)
 {
-    int fd = memfd_create("conure-replies", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    uint8_t count = pool_share(writer->pool);
+    int fd = count ? memfd_create("conure-replies", MFD_CLOEXEC | MFD_ALLOW_SEALING) : -1;
     writer_watch_use(writer);
     if (fd < 0)
         return;
-    if (writer_share(writer, fd))
+    if (writer_share(writer, fd, count))
         writer_announce(writer);
     else
         slots_unmap(&writer->slots);
+    writer->pool->slots_count += writer->slots.count;
     (void)close(fd);
 }
 

@@ -24,10 +24,17 @@
 
 /* ---- the server's side ---- */
 
+/* What the connections of one server have in common. */
+struct slot_pool {
+    struct loop *loop;
+    uint64_t epoch;
+    unsigned writers_count, slots_count;
+};
+
 struct slot_writer;
 
-/* Takes `handoff_fd`, the connection to the same client. `epoch` is that of the server. */
-struct slot_writer *slot_writer_new(struct loop *loop, struct bus_stream *stream, uint64_t epoch,
+/* Takes `handoff_fd`, the connection to the same client. */
+struct slot_writer *slot_writer_new(struct slot_pool *pool, struct bus_stream *stream,
                                     int handoff_fd);
 /* `writer` may be NULL. */
 void slot_writer_free(struct slot_writer *writer);

@@ -59,7 +59,7 @@ void plan_choose(uint64_t seed)
     small_limits.spare_pages = (unsigned)random_scale(2, 64);
     /* With few, most checkpoints truncate the file, and entries wait for those. */
     small_limits.grow_pages = seed % 5 == 1 ? (unsigned)random_scale(8, 32) : 256;
-    small_limits.memory_bytes_per_slot = LIMIT_BUS_MEMORY_BYTES_PER_SLOT << random_below(3);
+    small_limits.memory_bytes_per_slot = LIMIT_BUS_MEMORY_BYTES_PER_SLOT / 2 << random_below(3);
     small_limits.slot_bytes = 4096u << random_below(6);
     small_limits.slot_body_bytes = one_in(6) ? UINT32_MAX : (unsigned)random_scale(8, 256);
     small_limits.slots_idle_ms = (unsigned)random_scale(100, LIMIT_BUS_SLOTS_IDLE_MS);

@@ -115,6 +115,12 @@ static void on_sized_request(void *context, struct bus_request *request)
     bus_reply(&request->route, TYPE_REPLY, reply);
 }
 
+static void on_parted(void *context, uint32_t peer, uint64_t link)
+{
+    (void)context, (void)peer, (void)link;
+    parted++;
+}
+
 static void start_sharing(const char *path)
 {
     struct bus_server_options options = {.loop = loop,
@@ -122,7 +128,8 @@ static void start_sharing(const char *path)
                                          .slots_path = path,
                                          .epoch = EPOCH,
                                          .on_hello = on_hello,
-                                         .on_request = on_sized_request};
+                                         .on_request = on_sized_request,
+                                         .on_disconnected = on_parted};
     ck_assert_int_eq(bus_server_new(&server, &options, NULL), 0);
 }
 
@@ -302,13 +309,64 @@ END_TEST
 
 START_TEST(test_slots_are_fewer_on_a_small_node)
 {
-    static const unsigned slots_of_mib[][2] = {{64, 2}, {256, 2}, {512, 4}, {1024, 8}};
+    static const unsigned slots_of_mib[][2] = {{127, 0}, {128, 2}, {256, 4}, {4096, 8}};
     struct caller caller;
     for (unsigned i = 0; i < sizeof(slots_of_mib) / sizeof(*slots_of_mib); i++) {
         memory_bytes = (uint64_t)slots_of_mib[i][0] << 20;
         begin(&caller);
         earn_slots(&caller);
         ck_assert_uint_eq(exchange(&caller, 12, LARGE), slots_of_mib[i][1]);
+        end(&caller);
+    }
+}
+END_TEST
+
+START_TEST(test_slots_of_a_node_are_shared_by_its_callers)
+{
+    struct caller callers[3];
+    memory_bytes = 256u << 20;
+    begin(&callers[0]);
+    earn_slots(&callers[0]);
+    connect_caller(&callers[1], slots_path);
+    earn_slots(&callers[1]);
+    ck_assert_uint_eq(exchange(&callers[0], 8, LARGE), 4);
+    ck_assert_uint_eq(exchange(&callers[1], 8, LARGE), 0);
+    skip_period();
+    skip_period();
+    for (unsigned i = 0; i < 2; i++) {
+        earn_slots(&callers[i]);
+        ck_assert_uint_eq(exchange(&callers[i], 8, LARGE), 2);
+    }
+    connect_caller(&callers[2], slots_path);
+    ck_assert_uint_eq(exchange(&callers[2], 1, 0), 0); /* the server notices its wish for slots */
+    skip_period();
+    skip_period();
+    for (unsigned i = 0; i < 3; i++) {
+        earn_slots(&callers[i]);
+        ck_assert_uint_eq(exchange(&callers[i], 8, LARGE), 0);
+    }
+    disconnect_caller(&callers[1]);
+    disconnect_caller(&callers[2]);
+    WAIT_FOR(parted == 2);
+    skip_period();
+    earn_slots(&callers[0]);
+    ck_assert_uint_eq(exchange(&callers[0], 8, LARGE), 4);
+    end(&callers[0]);
+}
+END_TEST
+
+START_TEST(test_slots_take_no_descriptors_if_these_are_scarce)
+{
+    struct rlimit files;
+    struct caller caller;
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
+    for (unsigned suffice = 0; suffice < 2; suffice++) {
+        files.rlim_cur = LIMIT_BUS_SLOTS_OPEN_FILES_MIN - 1 + suffice;
+        ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+        begin(&caller);
+        ck_assert_int_eq(access(slots_path, F_OK), suffice ? 0 : -1);
+        earn_slots(&caller);
+        ck_assert_uint_eq(exchange(&caller, 1, LARGE), suffice);
         end(&caller);
     }
 }
@@ -576,7 +634,8 @@ END_TEST
 
 UNIT_MAIN("bus_slots", test_slots_take_replies_between_both_size_limits,
           test_slots_suffice_for_a_fast_caller_and_further_replies_take_the_socket,
-          test_slots_are_fewer_on_a_small_node,
+          test_slots_are_fewer_on_a_small_node, test_slots_of_a_node_are_shared_by_its_callers,
+          test_slots_take_no_descriptors_if_these_are_scarce,
           test_slot_belongs_to_the_caller_until_its_callback_returns,
           test_slots_of_a_hung_caller_do_not_affect_another,
           test_slots_are_returned_when_idle_and_come_back,
