@@ -75,6 +75,14 @@ void buffer_printf(struct buffer *buffer, const char *format, ...)
     buffer->length += length;
 }
 
+struct buffer buffer_borrow_spare(struct buffer *buffer, size_t offset)
+{
+    uint8_t *spare = buffer_reserve(buffer, offset) + offset;
+    return (struct buffer){.bytes = spare,
+                           .capacity = buffer->capacity - buffer->length - offset,
+                           .is_borrowed = true};
+}
+
 void buffer_clear(struct buffer *buffer, size_t keep_bytes_max)
 {
     if (buffer->capacity > keep_bytes_max)

@@ -51,6 +51,9 @@ void buffer_append(struct buffer *buffer, const void *bytes, size_t length);
 /* Appends formatted text, of any length, without a NUL. */
 void buffer_printf(struct buffer *buffer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Returns an empty buffer that borrows the unused capacity, beginning `offset` bytes after the content. It is
+ * valid until `buffer` grows. */
+struct buffer buffer_borrow_spare(struct buffer *buffer, size_t offset);
 /* Empties the buffer. Keeps its memory unless it is larger than `keep_bytes_max`. */
 void buffer_clear(struct buffer *buffer, size_t keep_bytes_max);
 void buffer_free(struct buffer *buffer);

@@ -171,10 +171,10 @@ int format_decode(struct wire_reader *body, const struct format *format, void *r
 
 void format_begin(struct buffer *into, const struct format *format, const void *head);
 void format_add(struct buffer *into, const struct format *format, const void *record);
-/* As format_add, for a record in which one blob points to format_gap. Returns the place of that blob's bytes
- * in the message, which the caller must fill. */
-uint8_t *format_add_with_gap(struct buffer *into, const struct format *format, const void *record);
+/* The bytes of a blob that points here are skipped instead of written. The caller fills their place. */
 extern const uint8_t format_gap[];
+/* As format_add, for a record with one such blob. Returns its place in the message. */
+uint8_t *format_add_with_gap(struct buffer *into, const struct format *format, const void *record);
 void format_finish(struct buffer *into, const struct format *format, const void *head);
 uint32_t format_count(const struct buffer *message, const struct format *format);
 int format_decode_list(struct wire_reader *body, const struct format *format, void *ret_head,

@@ -10,6 +10,7 @@
 #include "storaged/store/private.h"
 #include "storaged/store/scouts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -31,7 +32,6 @@ struct evaluation {
 
     bool has_reader;
     struct eval_budget budget;
-    struct buffer chunk;
     struct result_views *views; /* NULL: the front end is on another node */
     const struct step *viewed;  /* the last view shows the state before it; NULL: there is none */
     uint32_t viewed_changes;
@@ -186,16 +186,14 @@ static void keep_view_of_past(struct evaluation *evaluation)
 /* The leader and the node of the front end agree on which records the result lacks, so the latter
  * keeps a view for exactly these. */
 static int read_records(struct evaluation *evaluation, const struct step *step,
-                        struct eval_outcome *outcome)
+                        struct eval_outcome *outcome, struct buffer *chunk)
 {
     const struct eval_item *item = &step->item;
     outcome->changes = is_past(item) ? 0 : evaluation->changes;
     if (!evaluation->has_reader || is_past(item))
         return 0;
-    int code = eval_keys_read(evaluation->store, item, &evaluation->budget, &evaluation->chunk);
-    outcome->chunk = evaluation->chunk.bytes;
-    outcome->chunk_bytes = evaluation->chunk.length;
-    if (code || outcome->chunk_bytes)
+    int code = eval_keys_read(evaluation->store, item, &evaluation->budget, chunk);
+    if (code || chunk->length)
         return code;
     if (!evaluation->viewed || (evaluation->viewed_changes != evaluation->changes &&
                                 is_written(item, evaluation->viewed, step)))
@@ -242,22 +240,33 @@ static int apply_delete(struct apply *apply, const struct eval_item *item, uint6
     return code;
 }
 
+/* The records are already in their place, unless they have outgrown the result's memory. */
+static void add_outcome(struct buffer *into, struct eval_outcome outcome, struct buffer *chunk)
+{
+    outcome.chunk = chunk->is_borrowed ? format_gap : chunk->bytes;
+    outcome.chunk_bytes = chunk->length;
+    eval_result_add(into, &outcome);
+    assert(!chunk->is_borrowed || chunk->bytes + chunk->length == into->bytes + into->length);
+    buffer_free(chunk);
+}
+
 static int apply_step(struct evaluation *evaluation, const struct step *step, struct buffer *into)
 {
     const struct eval_item *item = &step->item;
+    struct buffer chunk = buffer_borrow_spare(into, EVAL_OUTCOME_BYTES);
     struct eval_outcome outcome = {0};
     uint64_t changed = item->kind == EVAL_PUT;
     int code = 0;
     store_next_round(evaluation->store);
     if (has_records(item))
-        code = read_records(evaluation, step, &outcome);
+        code = read_records(evaluation, step, &outcome, &chunk);
     if (!code && item->kind == EVAL_PUT)
         code = apply_put(evaluation->apply, item);
     if (!code && item->kind == EVAL_DELETE)
         code = apply_delete(evaluation->apply, item, &changed);
     evaluation->changes += (uint32_t)changed;
     outcome.count = item->kind == EVAL_BEGIN ? !step->has_failed : (uint32_t)changed;
-    eval_result_add(into, &outcome);
+    add_outcome(into, outcome, &chunk);
     return code;
 }
 
@@ -324,7 +333,6 @@ static int evaluate(struct apply *apply, const struct eval *eval, bool is_call)
     eval_result_begin(apply->answer, &evaluation.result);
     if (!code && !evaluation.result.status)
         code = apply_steps(&evaluation, apply->answer);
-    buffer_free(&evaluation.chunk);
     free(evaluation.steps);
     return code;
 }

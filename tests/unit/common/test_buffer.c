@@ -35,5 +35,30 @@ START_TEST(test_buffer_keeps_its_memory_up_to_the_given_size)
 }
 END_TEST
 
-UNIT_MAIN("buffer", test_buffer_printf_appends_texts_of_any_length,
+START_TEST(test_buffer_that_borrows_moves_to_the_heap_only_when_it_is_full)
+{
+    struct buffer owner = {0};
+    buffer_append(&owner, "head", 4);
+    struct buffer spare = buffer_borrow_spare(&owner, 10);
+    const size_t capacity = owner.capacity - 14;
+    memset(buffer_extend(&spare, capacity), 'x', capacity);
+    ck_assert(spare.is_borrowed && spare.bytes == owner.bytes + 14);
+    buffer_append(&spare, "y", 1);
+    ck_assert(!spare.is_borrowed && spare.bytes != owner.bytes + 14);
+    ck_assert_mem_eq(spare.bytes, owner.bytes + 14, capacity);
+    ck_assert_int_eq(spare.bytes[capacity], 'y');
+    buffer_free(&spare);
+    spare = buffer_borrow_spare(&owner, 10000); /* the owner must grow first */
+    buffer_append(&spare, "z", 1);
+    ck_assert_int_eq(spare.bytes[0], 'z');
+    buffer_free(&spare);
+    spare = buffer_borrow_spare(&owner, 0);
+    buffer_free(&spare);
+    ck_assert_mem_eq(owner.bytes, "head", 4);
+    buffer_free(&owner);
+}
+END_TEST
+
+UNIT_MAIN("buffer", test_buffer_that_borrows_moves_to_the_heap_only_when_it_is_full,
+          test_buffer_printf_appends_texts_of_any_length,
           test_buffer_keeps_its_memory_up_to_the_given_size)
