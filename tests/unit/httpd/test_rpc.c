@@ -22,7 +22,8 @@ START_TEST(test_rpc_covers_the_message_table)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         bool sent = entry->kind == PROTO_KIND_CALL && entry->from == PROTO_ROLE_HTTPD;
         bool received = entry->kind == PROTO_KIND_REPLY && entry->to == PROTO_ROLE_HTTPD;
-        if ((!sent && !received) || entry->number == PROTO_RETURNED)
+        bool is_for_bus = entry->number == PROTO_IN_SLOT;
+        if ((!sent && !received) || entry->number == PROTO_RETURNED || is_for_bus)
             continue;
         count++;
         ck_assert_msg(is_listed(entry->number), "%s", entry->name);

@@ -12,7 +12,9 @@ START_TEST(test_dispatch_handles_every_message_for_storaged)
 {
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         bool is_for_storaged = entry->to == PROTO_ROLE_STORAGED && entry->kind != PROTO_KIND_REPLY;
-        ck_assert_msg(storaged_handles(entry->number) == is_for_storaged, "%s", entry->name);
+        bool is_for_bus = entry->number == PROTO_SLOTS_READ;
+        ck_assert_msg(storaged_handles(entry->number) == (is_for_storaged && !is_for_bus), "%s",
+                      entry->name);
     }
 }
 END_TEST
