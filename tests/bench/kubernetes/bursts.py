@@ -1,6 +1,7 @@
 """The load of the estimate for large machines. All stores get the same requests, in short turns, so that a change in
 the machine's speed affects them alike. Every burst counts."""
 import contextlib
+import math
 import time
 
 import method
@@ -9,14 +10,16 @@ import stages
 from processes import Client, Figures
 from support.lib.cluster import Cluster
 
-PER_SECOND = 2  # bursts in a round, for each of --large-seconds
+# The bursts in a round, for each of --large-seconds. The ratios of reads are near 1, so they need more samples.
+READS_PER_SECOND, WRITES_PER_SECOND = 4, 2
 COMMIT_S = 0.15  # etcd commits its writes every 100 ms
 
 
-def count(client: Client, contents: dict[Cluster, Figures], workload: str, connections: int, bursts: int,
+def count(client: Client, contents: dict[Cluster, Figures], workload: str, connections: int, seconds: float,
           patience: float) -> dict[str, Figures]:
     """The CPU time per request of each store and of its stages. It includes the work that a store defers."""
     requests, errors = (method.READS | method.WRITES)[workload], {}
+    bursts = math.ceil(seconds * (READS_PER_SECOND if workload in method.READS else WRITES_PER_SECOND))
 
     def send(stores: list[Cluster], operations: int) -> None:
         for store in (each for each in stores if each.name not in errors):

@@ -10,7 +10,7 @@ from typing import Any, Iterator, NamedTuple
 
 Run = Row = dict[str, Any]
 
-SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
+SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 20_000},
           "small": {"nodes": 1, "tls": False, "objects": 5_000},
           "large": {"nodes": 1, "tls": False, "objects": 5_000},
           "relist": {"nodes": 1, "tls": True, "objects": 30_000},
@@ -18,7 +18,7 @@ SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
           "quiet": {"nodes": 3, "tls": True, "objects": 2_000},
           "files": {"nodes": 1, "tls": False, "objects": 50_000},
           "mixed": {"nodes": 1, "tls": False, "objects": 0}}
-PUBLISHED = ["quiet", "files", "cluster", "small", "large", "cold"]
+PUBLISHED = ["quiet", "files", "cluster", "small", "relist", "large", "cold"]
 NOT_IN_SMALL = ("count", "first key", "grant, put, revoke", "contended lock")  # far ahead at any size
 # The values of the setup files: random bytes, and pods with about that size on average.
 VALUES = [*({"bytes": size, "pods": False} for size in (100, 1_000, 2_100, 5_000, 20_000)),
@@ -26,10 +26,10 @@ VALUES = [*({"bytes": size, "pods": False} for size in (100, 1_000, 2_100, 5_000
 DATA_BYTES = 30_000_000  # limits the number of its larger objects
 SHORT_HISTORY = "64KiB"  # of its store "short", a second ConureDB
 RELISTS = 3  # in each round of the setup relist
-LEAST = {"rounds": 5, "seconds": 2, "cold_rounds": 3, "cold_seconds": 15, "warm_seconds": 5, "quiet_seconds": 10,
+LEAST = {"rounds": 5, "seconds": 1, "cold_rounds": 3, "cold_seconds": 15, "warm_seconds": 5, "quiet_seconds": 10,
          "large_rounds": 3, "large_seconds": 1}
 # The options that a published run does not have.
-UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb", "connections", "large_part", "cpus", "pods")
+UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb", "connections", "large_part", "cpus")
 
 
 class Link(NamedTuple):
@@ -43,7 +43,8 @@ class Link(NamedTuple):
 
 LINKS = (Link(8, False), Link(1, False), Link(8, True), Link(1, True))
 # The workloads of the estimate, and the requests in one of their bursts.
-READS = {"one namespace": 600, "get": 4000, "100 gets in a transaction": 200, "get 500 KB": 300}
+READS = {"one namespace": 600, "one namespace, 2 KB values": 600, "get": 4000, "100 gets in a transaction": 200,
+         "get 500 KB": 300}
 WRITES = {"compare-and-swap": 1500, "put with prev_kv": 2000, "100 puts in a transaction": 64, "put 500 KB": 48}
 ALONE = ", one client"  # ends the name of a workload that more cores or connections cannot help
 
@@ -88,6 +89,8 @@ def departures(options: dict[str, Any], is_partial: bool = False) -> Iterator[st
     for name in UNCHANGED:
         if options.get(name):
             yield f"--{name.replace('_', '-')} changes the setups"
+    if not options["pods"]:
+        yield "the values are not pods"
     if {*options["setups"], *PUBLISHED * is_partial} != {*PUBLISHED}:
         yield f"--setups is not {' '.join(PUBLISHED)}"
     if not {"conure", "etcd"} <= set(options["stores"]):

@@ -24,6 +24,7 @@ COLD = (("cold", "ready_s", "from the start until ready, s"),
 QUIET = tuple((phase, name, title) for phase in ("idle", "ten writes a second") for name, title in (
     ("cpu_percent", "CPU, % of a core"), ("wakeups", "wake-ups per second"), ("pss_mib", "memory, MiB"),
     ("daily_gb", "written to disk, GB per day"), ("flushes", "disk flushes per second")))
+LATENCIES = (("p50_ms", "median, ms"), ("p99_ms", "p99, ms"))
 INLINE = ("reads",)  # parts within a line
 PHASES = {"cold": COLD, "quiet": QUIET}
 
@@ -49,6 +50,14 @@ def phase_table(run: Run, setup: str) -> str:
         for row, name, text in phase_figures(run, setup)])
 
 
+def relist_table(rows: list[Row]) -> str:
+    def line(row: Row) -> list[str]:
+        names = ["p50_ms"] if row["workload"] == "list" else ["p50_ms", "p99_ms"]
+        return [row["workload"], *(" / ".join(number(median(row, store, name)) for name in names) for store in STORES)]
+    return table(f"{title(rows[0])}; median / p99 in ms, each as the median of the rounds:",
+                 ["request", "ConureDB", "etcd"], [*map(line, rows)])
+
+
 def files_table(rows: list[Row]) -> str:
     def line(row: Row) -> list[str]:
         theirs, *ours = (median(row, store, "size_mb") for store in ("etcd", "conure", "short"))
@@ -63,10 +72,13 @@ def losses(run: Run) -> Iterator[list[str]]:
         ("per_second", "requests per second"), ("p99_ms", "p99, ms"), ("cpu_us", "CPU time per request, µs"))]
     measured = large_tables.measured_rows(run)
     alone = [(row, name, f"{row['workload']}: {text}") for row in measured if method.ALONE in row["workload"]
-             for name, text in (("p50_ms", "median, ms"), ("p99_ms", "p99, ms"))]
+             for name, text in LATENCIES]
     large = [(row, "per_second", f"{row['workload']}: requests per second") for row in measured
              if method.ALONE not in row["workload"]]
-    for row, name, text in warm + large + alone + phase_figures(run, "cold") + phase_figures(run, "quiet"):
+    relist = [(row, name, f"long lists, {row['workload']}: {text}") for row in rows_of(run, "relist")
+              for name, text in LATENCIES]
+    phases = phase_figures(run, "cold") + phase_figures(run, "quiet")
+    for row, name, text in warm + relist + large + alone + phases:
         pairs = list(zip(*(row["stores"][store][name] for store in STORES)))
         if lost := sum(ours < theirs if name == "per_second" else ours > theirs for ours, theirs in pairs):
             yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
@@ -110,6 +122,7 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
                f"machines, {options['large_rounds']} of {options['large_seconds']:g} s. The reboot has "
                f"{options['cold_rounds']}. `{DATA}` has every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
+        "relist": relist_table(rows_of(run, "relist")),
         "estimate": large_tables.ratios(run),
         "reads": verdict.estimated_reads(run),
         "files": files_table(rows_of(run, "files")),

@@ -37,6 +37,8 @@ ROOT = processes.HERE.parents[2]
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload
 RESOLUTION = 1.15
 ETCD_FLAGS = [f"--quota-backend-bytes={16 << 30}", "--log-level=error"]  # or it would log each slow request
+# In a small store, etcd's heap is so small that it collects garbage very often. With a larger one, this slows it down.
+SMALL_HEAP = {"GOGC": "400"}
 # The objects arrive in transactions of 50. As with kubeadm, etcd then takes a snapshot after 10,000 of them.
 FILLING = {"etcd": ["--snapshot-count=200"]}
 # For the estimate, ConureDB runs as on a large machine. Older builds know only the flag, which is their default there.
@@ -100,9 +102,9 @@ class Benchmark:
         """Except for the estimate, ConureDB's flags only let it hold the data."""
         history = [f"--history={2 * self.options.history_mb + 2048}MiB"] if self.overwrites else []
         flags = {"etcd": ETCD_FLAGS, "ceiling": [str(setup["objects"])]}.get(name, history)
-        variables = {}
+        variables = SMALL_HEAP if name == "etcd" and setup["setup"] in ("small", "large") else {}
         if "estimate" in setup:
-            flags, variables = flags + ESTIMATE_FLAGS[name], ESTIMATE_VARIABLES
+            flags, variables = flags + ESTIMATE_FLAGS[name], variables | ESTIMATE_VARIABLES
         build = self.options.previous if name == "previous" else self.options.build
         store = processes.make_store(name, setup["nodes"], self.programs.get(name), build, *flags, *more,
                                      parent=self.folder, pki=self.pki if setup["tls"] else None, environment=variables,
@@ -174,8 +176,7 @@ class Benchmark:
     def estimate_turns(self, contents: dict[Cluster, Figures], workload: str, link: Link) -> dict[str, Figures]:
         unfilled = {store.name: {"error": f"filling: {each['error']}"} for store, each in contents.items()
                     if "error" in each}
-        return unfilled or bursts.count(self.client, contents, workload, link.connections,
-                                        math.ceil(bursts.PER_SECOND * self.options.large_seconds),
+        return unfilled or bursts.count(self.client, contents, workload, link.connections, self.options.large_seconds,
                                         self.options.patience)
 
     def large_part(self, setup: Figures, links: list[Link], turns: Callable[..., dict[str, Figures]]) -> Iterator[Row]:
@@ -349,7 +350,8 @@ def parse() -> argparse.Namespace:
     add("--nodes", type=int, choices=(1, 3), help="instead of the setup's")
     add("--tls", choices=("off", "on"), help="mTLS for clients, instead of the setup's")
     add("--objects", type=int, help="instead of the setup's")
-    add("--pods", action="store_true", help="realistic values, instead of repeated letters and random bytes")
+    add("--pods", action=argparse.BooleanOptionalAction,
+        help="realistic values, or repeated letters and random bytes (pods, unless a store is the ceiling)")
     add("--history-mb", type=int, default=0, help="MiB of overwrites between the first revision and the old one")
     add("--only", default="", metavar="REGEX", help="the workloads whose names contain a match")
     add("--cpus", metavar="LIST", help="the cores of the stores, such as 0-7 (all); the client may use all")
@@ -358,8 +360,8 @@ def parse() -> argparse.Namespace:
     add("--rounds", type=int, help="(%(default)s)")
     add("--seconds", type=float, help="for each workload, store and round (%(default)s)")
     add("--large-rounds", type=int, help="instead of --rounds in the setup large (%(default)s)")
-    add("--large-seconds", type=float, help=f"instead of --seconds there; the estimate has {bursts.PER_SECOND} bursts "
-        "for each (%(default)s)")
+    add("--large-seconds", type=float, help="instead of --seconds there; the estimate has "
+        f"{bursts.READS_PER_SECOND} bursts of reads or {bursts.WRITES_PER_SECOND} of writes for each (%(default)s)")
     add("--cold-rounds", type=int, help="instead of --rounds in the setup cold (%(default)s)")
     add("--cold-seconds", type=float, help="the least time under load after a cold start (%(default)s)")
     add("--warm-seconds", type=float, help="for the same load with a warm page cache (%(default)s)")
@@ -381,8 +383,10 @@ def parse() -> argparse.Namespace:
         parser.error("--objects must be at least 10")
     if {"cold", "files", "large"} & set(options.setups) and options.nodes == 3:
         parser.error("the setups cold, files and large have one node: choose other --setups")
-    if options.pods and ("ceiling" in options.stores or "mixed" in options.setups):
-        parser.error("--pods works neither with the store ceiling nor with the setup mixed")
+    if options.pods is None:
+        options.pods = "ceiling" not in options.stores
+    if options.pods and "ceiling" in options.stores:
+        parser.error("--pods does not work with the store ceiling, whose values all have one size")
     if options.publish and (departures := list(method.departures(vars(options), bool(options.partial)))):
         parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options
@@ -399,7 +403,8 @@ def describe(options: argparse.Namespace) -> dict[str, Any]:
     return versions | {
         "machine": f"{os.cpu_count()} cores ({model[1] if model else os.uname().machine}) with {memory:.0f} GiB",
         "load_before": round(os.getloadavg()[0], 2),
-        "options": {name: vars(options)[name] for name in (*method.LEAST, *method.UNCHANGED, "setups", "stores")}}
+        "options": {name: vars(options)[name]
+                    for name in (*method.LEAST, *method.UNCHANGED, "pods", "setups", "stores")}}
 
 
 def measure(options: argparse.Namespace, earlier: Optional[Run]) -> Run:

@@ -36,8 +36,8 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     assert len(rows) == 16 and all(row["stores"]["conure"]["cpu_us"][0] > 0 for row in rows), rows
     rows = run("--setups large --large-rounds 1 --large-seconds 0.05")
     estimated, rows = ([row for row in rows if ("estimate" in row) == wanted] for wanted in (True, False))
-    assert len(rows) == 19 * (2 if len(os.sched_getaffinity(0)) >= 8 else 1), rows
-    assert len(estimated) == 32 and sum(row["tls"] for row in estimated) == 16, estimated
+    assert len(rows) == 21 * (2 if len(os.sched_getaffinity(0)) >= 8 else 1), rows
+    assert len(estimated) == 36 and sum(row["tls"] for row in estimated) == 18, estimated
     for each in (row["stores"]["conure"] for row in estimated):
         (stages,), (total,) = each["stages"], each["cpu_us"]
         assert min(stages["storaged"], stages["etcdd"]) > 0 and 0.85 < sum(stages.values()) / total < 1.01, each
@@ -49,8 +49,8 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     assert row["workload"] == "get; 8 connections, TLS", row
     assert ["etcdd #2" in stages for each in row["stores"].values() for stages in each["stages"]] == [True] * 4, row
     rows = run("--setups small large --large-part measured --large-rounds 1 --large-seconds 0.05 --connections 1 "
-               "--stores conure --pods")
-    assert len(rows) >= 10 + 11, rows
+               "--stores conure")
+    assert len(rows) >= 10 + 12, rows
     rows = run("--setups relist")
     assert len(rows) == 7 and all(row["stores"]["conure"]["p50_ms"][0] > 0 for row in rows), rows
     mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")

@@ -50,10 +50,12 @@ def large_rows():
 
 
 def made_up():
-    options = method.LEAST | dict.fromkeys(method.UNCHANGED) | {"setups": method.PUBLISHED, "stores": page.STORES}
+    options = method.LEAST | dict.fromkeys(method.UNCHANGED) | {"setups": method.PUBLISHED, "stores": page.STORES,
+                                                                "pods": True}
     return {"about": {"conure": "1.0", "etcd": "3.5", "machine": "2 cores", "minutes": 1, "options": options},
             "rows": [row("cluster", "get", [300, 300, 90, 5000, 400]), row("small", "get", [200, 400, 200, 200, 200]),
                      row("small", "count", [900] * 5), row("small", "list", [30, 80, 50, 110, 20]),
+                     row("relist", "list", []), row("relist", "pod get", []),
                      *large_rows(), row("cold", "cold", [900] * 5), row("cold", "warm", [900] * 5),
                      row("quiet", "idle", []), row("quiet", "ten writes a second", []),
                      file_row("100 bytes, fresh", conure=4, short=4, etcd=5)]}
@@ -174,7 +176,7 @@ class Writer(unittest.TestCase):
         files = self.files()
         for text in ("| get | 300<br>(90.0–5,000) | 100<br>(100–200) | **3.00**<br>(0.90–50.0) | 2.00<br>",
                      "| cold: p99 of updates, ms | 2.00 (2.00–2.00) | 30.0 (30.0–30.0) |",
-                     "| get (3 nodes, TLS, 50,000 objects): requests per second | 1 of 5 | 300 | 100 |\n"
+                     "| get (3 nodes, TLS, 20,000 objects): requests per second | 1 of 5 | 300 | 100 |\n"
                      "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
                      "| get; 1 connection: requests per second | 5 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
             self.assertIn(text, files[page.TABLES])
@@ -191,7 +193,7 @@ class Writer(unittest.TestCase):
         lines = (texts[page.PAGE] + texts[page.TABLES]).splitlines()
         for line in ("| idle: memory, MiB | 40.0 (40.0–40.0) | 30.0 (30.0–30.0) |",
                      "| 100 bytes, 90% deleted | 3.00 | 4.00 | 40.0 (10.0×) | 3.00 (0.75×) |",
-                     "| get (3 nodes, TLS, 50,000 objects): CPU time per request, µs | 1 of 5 | 15.0 | 30.0 |",
+                     "| get (3 nodes, TLS, 20,000 objects): CPU time per request, µs | 1 of 5 | 15.0 | 30.0 |",
                      "| idle: memory, MiB | 5 of 5 | 40.0 | 30.0 |",
                      "| ten writes a second: written to disk, GB per day | 2 of 5 | 8.00 | 30.0 |"):
             self.assertIn(line, lines)
@@ -207,9 +209,16 @@ class Writer(unittest.TestCase):
                                                   [(80, {"writer": 15})]))
         self.made_up["about"]["later"] = {"large": self.made_up["about"] | {"etcd": "3.6"}}
         self.assertRegex(page.summary(self.made_up), r"time \(etcd 3.6\): .* faster at single gets \(with TLS\); and "
-                         r"lists and gets of 500 KB \(on one connection without TLS\).\*\*$")
-        self.assertIn("is 0.75 for single gets, 0.75 for lists and 0.50 for gets of 500 KB.",
+                         r"lists of pods and gets of 500 KB \(on one connection without TLS\).\*\*$")
+        self.assertIn("is 0.75 for single gets, 0.75 for lists of pods and 0.50 for gets of 500 KB.",
                       verdict.estimated_reads(self.made_up))
+
+    def test_long_lists(self):
+        self.assertIn("| list | 2.00 | 30.0 |\n| pod get | 2.00 / 2.00 | 30.0 / 30.0 |",
+                      page.render(self.made_up, self.root)[page.PAGE])
+        slow = row("relist", "list", [])
+        slow["stores"]["conure"]["p50_ms"] = [40] * 5
+        self.assertEqual(verdict.measured({"rows": [slow]}), " **etcd is faster at long lists beside writes.**")
 
     def test_no_losses(self):
         run = {"rows": [row("small", "get", [900] * 5)]}
@@ -228,10 +237,10 @@ class Writer(unittest.TestCase):
 
     def test_refusals(self):
         before = self.files()
-        options = [{"rounds": 4}, {"seconds": 1.9}, {"cold_seconds": 14}, {"objects": 100}, {"only": "get"},
+        options = [{"rounds": 4}, {"seconds": 0.9}, {"cold_seconds": 14}, {"objects": 100}, {"only": "get"},
                    {"tls": "off"}, {"setups": ["small"]}, {"stores": ["conure"]}, {"cold_rounds": 2},
                    {"quiet_seconds": 9}, {"large_rounds": 2}, {"connections": 1}, {"large_part": "estimate"},
-                   {"cpus": "0"}, {"pods": True}]
+                   {"cpus": "0"}, {"pods": False}]
         changes = [*(lambda run, each=each: run["about"]["options"].update(each) for each in options),
                    lambda run: run["about"].update(unfinished=["cold"]),
                    lambda run: run["rows"][1]["stores"]["etcd"].update(error="timed out")]

@@ -9,7 +9,8 @@ from method import Row, Run
 from report import number
 from tables import median, ratio, rows_of
 
-PLAIN_WORDS = {"one namespace": "lists", "get": "single gets", "get 500 KB": "gets of 500 KB",
+PLAIN_WORDS = {"one namespace": "lists of pods", "one namespace, 2 KB values": "lists of 2 KB values",
+               "get": "single gets", "get 500 KB": "gets of 500 KB",
                "put with prev_kv": "single puts", "put 500 KB": "puts of 500 KB",
                "get, one client": "one client's gets", "put, one client": "one client's puts",
                "compare-and-swap, one client": "one client's compare-and-swap"}

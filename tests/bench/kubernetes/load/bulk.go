@@ -8,12 +8,14 @@ import (
 
 	"../objects"
 	etcd "go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/mvcc/mvccpb"
 )
 
 const (
-	txnObjects = 100
-	largeKeys  = 8
-	largeBytes = 500_000
+	txnObjects  = 100
+	largeKeys   = 8
+	largeBytes  = 500_000
+	smallPrefix = "/small" // before the key of a pod, for a second kind of objects that have 2 KB
 )
 
 var (
@@ -44,6 +46,8 @@ func largeObject(number int) (key, value string) {
 	return fmt.Sprint("/large/", number), bulk[number:][:largeBytes]
 }
 
+func smallValue(number int) string { return bulkPods[number%largeBytes:][:objects.ValueBytes] }
+
 func fillLarge(c command) (result, error) {
 	client := c.client("")
 	ctx, cancel := limited(patience)
@@ -55,7 +59,20 @@ func fillLarge(c command) (result, error) {
 	}); err != nil {
 		return nil, err
 	}
+	putSmall := func(i int) etcd.Op { return etcd.OpPut(smallPrefix+objects.Key(i), smallValue(i)) }
+	if err := putAll(client, 0, c.Objects, putSmall, func(int, int64) {}); err != nil {
+		return nil, err
+	}
 	return fill(c)
+}
+
+func (s *store) listSmall() error {
+	return s.listNamespace(smallPrefix, func(object *mvccpb.KeyValue) error {
+		if string(object.Value) != smallValue(objects.Number(object.Key[len(smallPrefix):])) {
+			return wrong("%q has another value", object.Key)
+		}
+		return nil
+	})
 }
 
 func (s *store) getLarge() error {

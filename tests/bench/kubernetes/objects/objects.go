@@ -44,6 +44,14 @@ func Pod(number int) string {
 	return pods[number%len(pods)]
 }
 
+// MeanBytes is the size of an average value.
+func MeanBytes() int {
+	if pods == nil {
+		return ValueBytes
+	}
+	return len(strings.Join(pods, "")) / len(pods)
+}
+
 func rest(number int, generation Generation) string {
 	if pods == nil {
 		return fillers[generation]
