@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "common/limits.h"
 #include "tests/search/cluster/machine/descriptors.h"
 #include "tests/search/cluster/machine/network.h"
 
@@ -15,6 +16,10 @@
 #include <sys/param.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
+
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#endif
 
 struct mapping {
     void *address;
@@ -201,6 +206,10 @@ static void process_end(struct process *process, int exit_code)
     disk_forget(process);
     for (struct mapping *each = LIST_FIRST(&process->mappings), *next; each; each = next) {
         next = LIST_NEXT(each, link);
+#ifdef __SANITIZE_ADDRESS__ /* reply slots are poisoned, and another process gets their addresses */
+        if (each->bytes <= LIMIT_BUS_SLOTS_MAX * LIMIT_BUS_SLOT_BYTES)
+            ASAN_UNPOISON_MEMORY_REGION(each->address, each->bytes);
+#endif
         (void)munmap(each->address, each->bytes);
         free(each);
     }
