@@ -67,7 +67,7 @@ static void server_accept_handoffs(struct bus_server *server)
         if (fd < 0)
             return;
         for (struct link *link = server->links; link < server->links + server->links_end; link++)
-            if (link->is_local && bus_stream_peer_pid(link->stream) == pid &&
+            if (link->is_greeted && link->is_local && bus_stream_peer_pid(link->stream) == pid &&
                 (!newest || link->number > newest->number))
                 newest = link;
         if (newest && !newest->slots)
