@@ -36,6 +36,8 @@
 #define LIMIT_HISTORY_MS_CAP (366ull * 24 * 60 * 60 * 1000)
 /* scrub_interval. A longer one is refused, because 0 says "never" more clearly. */
 #define LIMIT_SCRUB_INTERVAL_MS_CAP (366ull * 24 * 60 * 60 * 1000)
+/* remove_dead_after. A longer one is refused, because leaving it unset says "never" more clearly. */
+#define LIMIT_REMOVE_DEAD_MS_CAP (366ull * 24 * 60 * 60 * 1000)
 /* With etcd_addr and without `history`, uncompacted changes are kept up to etcd's default quota.
  * They use at most 1/SHARE of the disk space that other data leaves, because receiving a snapshot
  * needs as much again, and the Raft log must be able to grow. The oldest changes are dropped. */

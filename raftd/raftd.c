@@ -97,7 +97,8 @@ static void open_replication(struct raftd *raftd)
                                       .peers = raftd->peers,
                                       .health = &raftd->health,
                                       .listed =
-                                          raftd->config->members_file[0] ? &raftd->listed : NULL};
+                                          raftd->config->members_file[0] ? &raftd->listed : NULL,
+                                      .remove_dead_after_ms = raftd->config->remove_dead_after_ms};
     struct snapshot_out_options out = {.loop = raftd->loop,
                                        .feed = raftd->feed,
                                        .peers = raftd->peers,

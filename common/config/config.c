@@ -69,6 +69,10 @@ const struct config_key config_keys[] = {
      "HTTP URLs for bootstrap and discovery, the same on all new nodes"},
     {"members_file", SCOPE_RAFTD, KIND_FILE, AT(members_file), NULL, 0, 0,
      "node ids that should be members, one per line; the cluster follows its changes"},
+    {"remove_dead_after", SCOPE_RAFTD, KIND_DURATION, AT(remove_dead_after_ms), NULL, 1000,
+     LIMIT_REMOVE_DEAD_MS_CAP,
+     "remove a voter that has been silent for this long, but only once a new node has replaced it "
+     "(default: never)"},
     {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
      "additional host names that clients use for this node"},
     {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), "redirect", 0, 0,

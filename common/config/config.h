@@ -68,6 +68,7 @@ struct config {
     char seeds[LIMIT_SEEDS_MAX][LIMIT_URL_BYTES_MAX];
     uint32_t seeds_count;
     char members_file[LIMIT_PATH_BYTES_MAX]; /* common/config/members_file.h; empty: none */
+    uint64_t remove_dead_after_ms;           /* raftd/members/removal.h; 0: never */
     /* Additional names under which clients may address this node. */
     char http_hosts[LIMIT_HTTP_HOSTS_MAX][LIMIT_HOST_BYTES_MAX];
     uint32_t http_hosts_count;

@@ -16,7 +16,8 @@
  *             once for each unstarted member
  * -      8    member id
  * -      2    etcd port
- * -      1    flags: 1 stays a learner, 2 https
+ * -      1    flags: 1 stays a learner, 2 https, 4 the next field exists
+ * -      2    the members that it may replace; not 0, and only from MEMBERSHIP_REPLACES_SINCE on
  * -      -    former address (text); for an unstarted member, its Raft address */
 #pragma once
 
@@ -31,6 +32,13 @@ _Static_assert(LIMIT_NODE_ID_BYTES_MAX + LIMIT_ADDRESS_BYTES_MAX + LIMIT_URL_BYT
                    LIMIT_CONFIGURATION_BYTES_MAX,
                "a cluster of one always fits");
 
+#define MEMBERSHIP_REPLACES_SINCE 13u
+
+/* A set of started members: bit N stands for the member at position N. */
+typedef uint16_t member_set;
+#define MEMBER_AT(position) ((member_set)(1u << (position)))
+_Static_assert(RAFT_MEMBERS_MAX <= 16, "a set has a bit for each member");
+
 struct membership {
     uint64_t index; /* of its entry; 0: there is none yet */
     uint32_t count;
@@ -42,6 +50,9 @@ struct membership {
     uint32_t unstarted_count;
     /* Not empty: a client has changed the member's address, but the node still advertises this one. */
     char former_addresses[RAFT_MEMBERS_MAX][LIMIT_ADDRESS_BYTES_MAX];
+    /* For each member, the voters that were down when it joined, and have not answered since. It may
+     * replace one of them (raftd/members/removal.h). They all have lower positions. */
+    member_set replaces[RAFT_MEMBERS_MAX];
 };
 
 void membership_encode(struct buffer *into, const struct membership *membership);
@@ -62,5 +73,8 @@ const struct raft_server *membership_server(const struct membership *membership,
 uint32_t membership_total(const struct membership *membership);
 /* Appends an empty member to the started ones. There must be space. */
 void membership_grow(struct membership *membership);
-/* Removes a started or unstarted member. */
+/* The position of the member that would replace the one at `position`, or `count` if there is none.
+ * Voters come before learners, and then earlier members before later ones. */
+uint32_t membership_replacement(const struct membership *membership, uint32_t position);
+/* Removes a started or unstarted member. Its replacement cannot replace another member any more. */
 void membership_remove(struct membership *membership, uint32_t position);

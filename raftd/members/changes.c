@@ -63,9 +63,9 @@ void changes_end(struct changes *changes, uint16_t status, const char *format, .
         changes_answer(changes, &changes->route, status, reason);
     else if (changes->kind == CHANGE_JOIN)
         log_replacement(changes, status, reason);
-    else if (status == PROTO_STATUS_OK) /* after a failure, scaling.c decides again */
-        logger_info("member_removed", "node_id=%s reason=\"members_file does not list it\"",
-                    changes->server.id);
+    else if (status == PROTO_STATUS_OK) /* after a failure, the leader decides again */
+        logger_info("member_removed", "node_id=%s reason=\"%s\"", changes->server.id,
+                    changes->removal_reason);
 }
 
 static void changes_on_deadline(void *context)
@@ -221,6 +221,15 @@ void changes_remove(struct changes *changes, const struct bus_route *route, cons
     struct member_edit edit =
         edits_removal_of(consensus_membership(changes->options.consensus), id);
     changes_edit(changes, route, &edit);
+}
+
+void changes_remove_because(struct changes *changes, const char *id, const char *reason)
+{
+    if (!changes_begin(changes, NULL, CHANGE_EDIT))
+        return;
+    changes->edit = edits_removal_of(consensus_membership(changes->options.consensus), id);
+    changes->removal_reason = reason;
+    loop_again(changes->options.loop); /* changes_flush may have run in this turn already */
 }
 
 /* ---- transferring leadership ---- */
@@ -483,6 +492,16 @@ static void check_proposed(struct changes *changes)
         changes_end(changes, PROTO_STATUS_UNKNOWN, "this node lost leadership in the meantime");
 }
 
+static void search_for_replacements(struct changes *changes)
+{
+    uint64_t now_ms = loop_now_ms(changes->options.loop);
+    if (now_ms < changes->replace_ms)
+        return;
+    changes->replace_ms = now_ms + CHANGES_REPLACE_MS;
+    if (!dead_members_flush(changes))
+        joins_replace_member(changes);
+}
+
 void changes_flush(struct changes *changes)
 {
     struct consensus *consensus = changes->options.consensus;
@@ -503,7 +522,7 @@ void changes_flush(struct changes *changes)
     if (changes->stage == STAGE_WANTED)
         propose_wanted(changes);
     else if (!promote_learner(changes) && changes->stage == STAGE_IDLE)
-        joins_replace_member(changes);
+        search_for_replacements(changes);
 }
 
 struct changes *changes_new(const struct changes_options *options)

@@ -51,6 +51,7 @@ struct changes_options {
     struct peers *peers;
     const struct health *health;
     const struct member_list *listed; /* the only new ids that may join; NULL: any */
+    uint64_t remove_dead_after_ms;    /* removal.h; 0: never */
 };
 
 struct changes *changes_new(const struct changes_options *options);
@@ -58,13 +59,16 @@ void changes_free(struct changes *changes);
 
 /* Requests of httpd. Each is answered with MEMBERS_OK. */
 void changes_join(struct changes *changes, const struct bus_route *route, const struct join *join);
-/* Without a route, the result is logged, and nothing happens during another change. */
 void changes_remove(struct changes *changes, const struct bus_route *route, const char *id);
 void changes_edit(struct changes *changes, const struct bus_route *route,
                   const struct member_edit *edit);
 /* An empty id: the most advanced follower. */
 void changes_reset_clock(struct changes *changes, const struct bus_route *route);
 void changes_transfer(struct changes *changes, const struct bus_route *route, const char *id);
+
+/* The leader's own decision. Nothing happens during another change. `reason` is logged after the
+ * removal, so it must stay valid until then. */
+void changes_remove_because(struct changes *changes, const char *id, const char *reason);
 
 /* This node is inviting another one. Meanwhile it must not accept an invitation itself: if two
  * nodes invited each other, both would leave their clusters. */

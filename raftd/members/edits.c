@@ -112,10 +112,11 @@ const char *edits_apply(struct membership *membership, const struct member_edit 
 /* ---- JOIN ---- */
 
 const char *edits_join_error(const struct membership *membership, uint32_t position,
-                             const char *raft_address)
+                             const char *raft_address, member_set gone)
 {
     for (uint32_t i = 0; i < membership->count; i++)
-        if (i != position && !strcmp(membership->servers[i].raft_address, raft_address))
+        if (i != position && !(gone & MEMBER_AT(i)) &&
+            !strcmp(membership->servers[i].raft_address, raft_address))
             return sentence_address_taken;
     bool has_place = position < membership->count ||
                      find_address(membership, membership->count, raft_address) < RAFT_MEMBERS_MAX;
@@ -123,7 +124,7 @@ const char *edits_join_error(const struct membership *membership, uint32_t posit
 }
 
 bool edits_join(struct membership *membership, uint32_t position, uint64_t number,
-                const struct raft_server *node)
+                const struct raft_server *node, member_set down)
 {
     struct raft_server server = *node;
     bool is_known = position < membership->count;
@@ -140,8 +141,10 @@ bool edits_join(struct membership *membership, uint32_t position, uint64_t numbe
     } else {
         return false;
     }
-    if (!is_known)
+    if (!is_known) {
         membership_grow(membership);
+        membership->replaces[position] = down;
+    }
     membership->numbers[position] = number;
     membership->servers[position] = server;
     membership->former_addresses[position][0] = '\0';

@@ -20,10 +20,12 @@ struct member_edit edits_removal_of(const struct membership *membership, const c
 const char *edits_apply(struct membership *membership, const struct member_edit *edit,
                         bool is_in_sync);
 
-/* Why the node cannot join, or NULL. `position` is that of the member with its node id, or `count`. */
+/* Why the node cannot join, or NULL. `position` is that of the member with its node id, or `count`.
+ * The node may have the address of a member in `gone`. */
 const char *edits_join_error(const struct membership *membership, uint32_t position,
-                             const char *raft_address);
+                             const char *raft_address, member_set gone);
 /* Puts the node at that position. A new node takes the traits of the unstarted member at its address,
- * or else those of the member that it replaces. Returns false if there is no space. */
+ * or else those of the member that it replaces. A node with a new id may later replace a member in `down`.
+ * Returns false if there is no space. */
 bool edits_join(struct membership *membership, uint32_t position, uint64_t number,
-                const struct raft_server *node);
+                const struct raft_server *node, member_set down);

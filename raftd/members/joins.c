@@ -26,7 +26,8 @@ enum raft_outcome joins_propose(struct changes *changes)
     uint32_t position = changes_position_of_id(&changed, changes->server.id);
     bool is_same = position < changed.count && changed.numbers[position] == changes->number;
     if ((position < changed.count && !is_same && !may_replace(changes, position)) ||
-        !edits_join(&changed, position, changes->number, &changes->server))
+        !edits_join(&changed, position, changes->number, &changes->server,
+                    dead_members_replaceable(changes)))
         return RAFT_REFUSED;
     if (membership_is_same(&changed, consensus_membership(changes->options.consensus)))
         return RAFT_DONE; /* nothing has changed */
@@ -136,7 +137,9 @@ void changes_join(struct changes *changes, const struct bus_route *route, const 
         !changes_begin(changes, route, CHANGE_JOIN))
         return;
     uint32_t position = changes_position_of_id(membership, join->id);
-    const char *problem = edits_join_error(membership, position, join->raft_address);
+    /* A new machine may get the address of the dead one that it replaces. */
+    member_set gone = changes->options.remove_dead_after_ms ? dead_members_replaceable(changes) : 0;
+    const char *problem = edits_join_error(membership, position, join->raft_address, gone);
     changes->number = 0;
     changes->server = (struct raft_server){.voter = false};
     memcpy(changes->server.id, join->id, sizeof(changes->server.id));
@@ -156,10 +159,6 @@ void joins_replace_member(struct changes *changes)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     const struct membership *membership = consensus_membership(changes->options.consensus);
-    uint64_t now_ms = loop_now_ms(changes->options.loop);
-    if (now_ms < changes->replace_ms)
-        return;
-    changes->replace_ms = now_ms + CHANGES_REPLACE_MS;
     for (uint32_t i = 0; i < membership->count; i++) {
         uint32_t position = (changes->replace_next + i) % membership->count;
         bool is_other_disk =

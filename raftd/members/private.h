@@ -1,10 +1,11 @@
-/* What the two files behind changes.h share. */
+/* What the files behind changes.h share. */
 #pragma once
 
 #include "raftd/members/addresses.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/edits.h"
 #include "raftd/members/quorum_check.h"
+#include "raftd/members/removal.h"
 
 enum change_kind { CHANGE_JOIN, CHANGE_EDIT, CHANGE_TRANSFER, CHANGE_CLOCK };
 enum change_stage { STAGE_IDLE, STAGE_INVITING, STAGE_WANTED, STAGE_PROPOSED };
@@ -26,6 +27,8 @@ struct changes {
     uint64_t replace_ms;   /* the time of the next search for members to replace */
     uint32_t replace_next; /* the position where it begins */
     char replace_reason[MEMBERS_REASON_BYTES_MAX]; /* why the last one was not replaced */
+    const char *removal_reason;                    /* of a removal without a caller */
+    struct removal dead;                           /* the last decision about dead members */
 };
 
 /* ---- changes.c ---- */
@@ -44,6 +47,13 @@ uint32_t changes_position_of_id(const struct membership *membership, const char 
  * it has failed and the change has ended. */
 enum raft_outcome changes_propose_checked(struct changes *changes,
                                           const struct membership *changed);
+
+/* ---- dead_members.c ---- */
+
+/* The voters that a node which joins now may replace. */
+member_set dead_members_replaceable(const struct changes *changes);
+/* Call while no change is in progress. Returns true if it has begun one. */
+bool dead_members_flush(struct changes *changes);
 
 /* ---- joins.c ---- */
 

@@ -65,3 +65,28 @@ void removal_decide(const struct member_list *list, const struct membership *mem
         ret_removal->position = unlisted == none ? successor : unlisted;
     }
 }
+
+/* Earlier members come first: a dead member may itself be the replacement of an earlier one. */
+void removal_decide_dead(const struct membership *membership, member_set dead,
+                         struct removal *ret_removal)
+{
+    *ret_removal = (struct removal){.step = REMOVAL_NONE};
+    for (uint32_t i = 0; i < membership->count; i++) {
+        if (!(dead & MEMBER_AT(i)) || !membership->servers[i].voter)
+            continue;
+        uint32_t replacement = membership_replacement(membership, i);
+        if (replacement < membership->count && membership->servers[replacement].voter) {
+            *ret_removal = (struct removal){.step = REMOVAL_REMOVE, .position = i};
+            snprintf(ret_removal->reason, sizeof(ret_removal->reason),
+                     "it was silent for remove_dead_after, and %s has replaced it",
+                     membership->servers[replacement].id);
+            return;
+        }
+        ret_removal->step = REMOVAL_WAIT;
+        snprintf(ret_removal->reason, sizeof(ret_removal->reason),
+                 "%s has been silent for remove_dead_after, but %s", membership->servers[i].id,
+                 membership->version_min < MEMBERSHIP_REPLACES_SINCE
+                     ? "this setting has no effect until you run conure-repl finish-upgrade"
+                     : "stays a member until a new node has joined and caught up");
+    }
+}

@@ -88,7 +88,8 @@ static void end_round(struct scaling *scaling)
     removal_decide(&round->list, membership, raft->self, round->answers, &removal);
     log_decision(scaling, &removal);
     if (removal.step == REMOVAL_REMOVE)
-        changes_remove(scaling->options.changes, NULL, membership->servers[removal.position].id);
+        changes_remove_because(scaling->options.changes, membership->servers[removal.position].id,
+                               "members_file does not list it");
     else if (removal.step == REMOVAL_TRANSFER && !raft->transfer_to &&
              consensus_transfer(consensus, membership->numbers[removal.position]) == RAFT_DONE)
         logger_info("leadership_transferred", "reason=\"members_file does not list this node\"");

@@ -254,6 +254,9 @@ foreach name : ['Bootstrap', 'Seeds', 'Files']
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+test('dead_members', find_program('cluster/dead_members.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 snapshot_progress = find_program('cluster/snapshot_progress.py')
 test('snapshot_progress', snapshot_progress, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Join', 'Tokens', 'Repair'])

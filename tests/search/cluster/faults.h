@@ -19,6 +19,8 @@ void faults_end(void);
 void drills_run(void);
 /* disk_drills.c: the same for power losses, damage and read errors. */
 void disk_drills_run(void);
+/* replacements.c: the same for machines that die, and are replaced under new node ids. */
+void replacements_run(void);
 /* restarts.c: two daemons of the node restart within milliseconds, while requests are held. It needs restarts_run. */
 void restarts_aim(struct node *node, bool only_reads);
 /* Several of these before the clients start: first with reads only, and then with writes. */

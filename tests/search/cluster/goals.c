@@ -28,6 +28,8 @@ static struct {
     {"a lasting cut between two nodes"},
     {"the end of an excuse"},
     {"short disturbances"},
+    {"a dead member that is replaced"},
+    {"a dead member that returns in time"},
     /* Clients of gRPC: */
     {"many gRPC calls on one connection"},
     {"a gRPC call that is cancelled"},

@@ -19,6 +19,7 @@ import sys
 from durability_mutants import DURABILITY_MUTANTS
 from grpc_mutants import GRPC_MUTANTS
 from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
+from member_mutants import MEMBER_MUTANTS
 from misses import MISSES
 from ownership_mutants import OWNERSHIP_MUTANTS
 from request_mutants import REQUEST_MUTANTS
@@ -138,6 +139,7 @@ def main():
     mutants = [(name, search(expected), patches) for name, _, expected, patches in REVERTED]
     mutants += [(name, search(LEASE_VIOLATION), patches) for name, patches in LEASE_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in DURABILITY_MUTANTS]
+    mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in MEMBER_MUTANTS]
     mutants += [(name, search(expected), patches) for name, expected, patches in GRPC_MUTANTS]
     mutants += [(name, search(expected, CI_SEEDS), patches) for name, expected, patches in REQUEST_MUTANTS]
     mutants += [(name, functools.partial(wrong_responses, expected), patches)

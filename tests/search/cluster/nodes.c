@@ -8,6 +8,7 @@
 #include "tests/search/cluster/overruns.h"
 #include "tests/search/cluster/plan.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Any other error in the log is a violation. */
@@ -185,7 +186,7 @@ void node_restore_power(struct node *node)
 static void start_with_new_disk(struct node *node)
 {
     disk_format(&node->machine->disk, disks_folder);
-    plan_write_config(node->number);
+    plan_write_config(node->number, node->id);
     node_restore_power(node);
 }
 
@@ -210,6 +211,7 @@ void nodes_start(const char *folder)
     setenv("WATCHDOG_USEC", "10000000", true);
     for (unsigned i = 0; i < plan.nodes; i++) {
         nodes[i] = (struct node){.number = i, .machine = &machines[i], .power_cuts = 1};
+        snprintf(nodes[i].id, sizeof(nodes[i].id), "n%u", i);
         start_with_new_disk(&nodes[i]);
         FOR_EACH_PROCESS (process, &machines[i])
             task_start(NULL, supervise, process);

@@ -6,6 +6,7 @@
 
 struct node {
     unsigned number;
+    char id[16];
     struct machine *machine;
     unsigned stops, power_cuts; /* while there are any, no daemon is started */
     unsigned excuses;           /* excuses.h */

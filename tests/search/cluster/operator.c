@@ -105,8 +105,8 @@ void operator_remove(struct node *node)
     if (one_in(2))
         members_remove(node);
     else
-        (void)ask(operator_at(random_node()), "200 409", "POST /remove\n\n{\"ID\":\"n%u\"}",
-                  node->number);
+        (void)ask(operator_at(random_node()), "200 409", "POST /remove\n\n{\"ID\":\"%s\"}",
+                  node->id);
 }
 
 void operator_transfer(const struct node *node)
@@ -114,8 +114,8 @@ void operator_transfer(const struct node *node)
     if (one_in(3))
         members_transfer(node);
     else
-        (void)ask(operator_at(random_node()), "200 404 409", "POST /transfer\n\n{\"ID\":\"n%u\"}",
-                  node->number);
+        (void)ask(operator_at(random_node()), "200 404 409", "POST /transfer\n\n{\"ID\":\"%s\"}",
+                  node->id);
 }
 
 /* The observer's check compares the hashes of nodes at the same index. */

@@ -17,20 +17,26 @@ void plan_choose(uint64_t seed)
 {
     /* Not by chance, so that any 30 seeds in a row have enough of each. */
     plan.kind = seed % 10 == 0 ? DRILLS : seed % 10 == 5 ? DISK_DRILLS : RANDOM_FAULTS;
+    if (seed % 20 == 17)
+        plan.kind = REPLACEMENTS;
     plan.needs_all_seeds = one_in(2);
     plan.quota_bytes =
         plan.kind == RANDOM_FAULTS && seed % 3 == 0 ? random_scale(64, 128) << 10 : 0;
     plan.aims_restarts = plan.kind == RANDOM_FAULTS && !plan.quota_bytes;
     plan.nodes = one_in(3) ? 4 + (unsigned)random_below(2) : 3;
+    if (plan.kind == REPLACEMENTS)
+        plan.nodes = 4 + (unsigned)(seed / 20 % 2);
     /* The drills expect one response of a node, but each process notices a hang at its own time. */
     plan.further_fronts = plan.kind == DRILLS || one_in(2) ? 0 : PROCESSES_MAX - DAEMONS;
     plan.has_key = !one_in(3);
     plan.has_tokens = plan.has_key && !one_in(4); /* without the key, no node could join */
     plan.has_users = plan.has_tokens && one_in(2);
     plan.counts_versions = !one_in(4);
-    plan.has_members_file = plan.nodes > SEEDS_COUNT && one_in(2);
+    plan.has_members_file = plan.nodes > SEEDS_COUNT && plan.kind != REPLACEMENTS && one_in(2);
     plan.redirects = !plan.has_tokens && one_in(2);
     plan.election_us = one_in(2) ? SECOND : random_scale(400, 3000) * MS;
+    if (plan.kind == REPLACEMENTS)
+        plan.dead_us = random_scale(1000, 2000 + 5 * plan.election_us / MS) * MS;
     plan.history_bytes = one_in(4) ? random_scale(4096, 256 << 10) : 0;
     plan.history_age_us = one_in(4) ? random_scale(2, 8) * SECOND : 0;
     plan.delay_us = random_scale(100, plan.election_us / 20);
@@ -89,15 +95,17 @@ __attribute__((format(printf, 2, 3))) static void set(FILE *file, const char *fo
         trace("config", "%s", line);
 }
 
-void plan_write_config(unsigned node)
+void plan_write_config(unsigned node, const char *id)
 {
     FILE *file = create(machines[node].config_path);
-    set(file, "node_id: n%u", node);
+    set(file, "node_id: %s", id);
     set(file, "data_dir: %s", machines[node].disk.folder);
     set(file, "raft_addr: 127.0.0.1:700%u", node);
     set(file, "http_addr: 127.0.0.1:800%u", node);
     set(file, "etcd_addr: 127.0.0.1:900%u", node);
-    set(file, "seeds: [http://127.0.0.1:8000, http://127.0.0.1:8001, http://127.0.0.1:8002]");
+    /* The first machines may all be gone when a replacement starts. */
+    set(file, "seeds: [http://127.0.0.1:8000, http://127.0.0.1:8001, http://127.0.0.1:8002%s]",
+        plan.kind == REPLACEMENTS && plan.nodes == 5 ? ", http://127.0.0.1:8003" : "");
     if (plan.needs_all_seeds)
         set(file, "bootstrap_quorum: all");
     if (plan.quota_bytes)
@@ -113,6 +121,8 @@ void plan_write_config(unsigned node)
         set(file, "cluster_key_file: %s", key_path);
     if (plan.has_members_file)
         set(file, "members_file: %s", members_path);
+    if (plan.dead_us)
+        set(file, "remove_dead_after: %lums", plan.dead_us / MS);
     if (plan.history_bytes)
         set(file, "history: %lu", plan.history_bytes);
     if (plan.history_age_us)

@@ -94,6 +94,8 @@ static void *tell_story(void *context)
         drills_run();
     } else if (plan.kind == DISK_DRILLS) {
         disk_drills_run();
+    } else if (plan.kind == REPLACEMENTS) {
+        replacements_run();
     } else {
         if (plan.quota_bytes || one_in(3))
             bulk_start(now_us + FAULTS_US);

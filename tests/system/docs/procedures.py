@@ -3,6 +3,7 @@
 README.md describes how a page uses them.
 """
 import re
+import shlex
 import shutil
 import signal
 import sys
@@ -230,6 +231,18 @@ class Site:
         for name in names:
             self.type(name, "rm -rf /etc/nginx && cp -r /run/servers/etc/nginx /etc && nginx", bool)
 
+    def start_balancer(self, names):
+        """HAProxy on the host web stands for a provider's load balancer, which knows the group's machines."""
+        if not shutil.which("haproxy"):
+            print("skipped: haproxy is missing; sh deploy/packages.sh balancers provides it")
+            sys.exit(77)
+        lines = ["listen group", "bind :8081", "timeout connect 1s", "timeout client 1m", "timeout server 1m",
+                 "option redispatch 1", "option httpchk GET /readyz",
+                 "default-server check inter 500ms fall 2 rise 1 check-ssl verify none",
+                 *(f"server {name} {hosts.ADDRESSES[name]}:8081" for name in names)]
+        self.type_on(self.hosts["web"], f"printf '%s\\n' {shlex.join(lines)} > haproxy.cfg")
+        self.type_on(self.hosts["web"], "haproxy -db -f haproxy.cfg > haproxy.log 2>&1 &")
+
     def kill_move(self, words):
         """The stop command runs while etcd is fenced. The standbys outlive the move, so they do not get its output."""
         name, endpoint = words
@@ -264,4 +277,5 @@ EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "isolate": Sit
           "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
           "files of root fail the dry run on": Site.refuse_owner, "nginx runs on": Site.start_nginx,
+          "a load balancer for": Site.start_balancer,
           "keep writing through": Site.start_writing, "check writes on": Site.check_writes}

@@ -89,6 +89,7 @@ class Reload(unittest.TestCase):
         applied = [
             ({"storaged"}, {"history": "7MiB", "history_max_age": "7d", "backup_size": "7GiB", "quota": QUOTA}),
             ({"raftd"}, {"bootstrap": "false", "heartbeat_interval": "70ms", "scrub_interval": "7d",
+                         "remove_dead_after": "7m",
                          "raft_addr": self.unused, "tls_ca": self.tls["tls_cert"], "members_file": members}),
             ({"raftd", *FRONTS}, {"election_timeout": "2s", "bootstrap_quorum": "all"}),
             (FRONTS, of_fronts)]

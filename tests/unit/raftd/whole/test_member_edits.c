@@ -2,7 +2,7 @@
 #include "tests/unit/raftd/whole/world.h"
 
 #include "common/file.h"
-#include "raftd/members/quorum_check.h"
+#include "raftd/members/private.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -146,6 +146,47 @@ START_TEST(test_removed_node_that_missed_the_commit_learns_of_it)
 }
 END_TEST
 
+#define DEAD_MS (10 * ELECTION_MS)
+
+/* The member 3 falls silent, and the node 4 joins two election timeouts later. */
+static void replace_third_member(uint16_t version_min)
+{
+    world_start(3);
+    raftd.changes->options.remove_dead_after_ms = DEAD_MS;
+    struct membership changed = *current();
+    changed.version_min = version_min;
+    ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
+    world_advance(STEP_MS);
+    members.down = 1u << 3;
+    world_advance(2 * ELECTION_MS);
+    struct call *join = call_join(4);
+    world_advance(ELECTION_MS);
+    EXPECT_OK(join);
+}
+
+START_TEST(test_dead_member_stays_for_remove_dead_after)
+{
+    replace_third_member(MEMBERSHIP_REPLACES_SINCE);
+    world_advance(DEAD_MS - 4 * ELECTION_MS);
+    ck_assert_uint_eq(current()->count, 4);
+    world_advance(2 * ELECTION_MS);
+    ck_assert_uint_eq(current()->count, 3);
+    ck_assert_ptr_null(membership_server(current(), 3));
+    world_stop();
+}
+END_TEST
+
+/* The previous release could not read the configuration. */
+START_TEST(test_dead_member_stays_until_the_upgrade_is_finished)
+{
+    replace_third_member(MEMBERSHIP_REPLACES_SINCE - 1);
+    world_advance(2 * DEAD_MS);
+    ck_assert_uint_eq(current()->count, 4);
+    ck_assert_uint_eq(current()->replaces[3], 0);
+    world_stop();
+}
+END_TEST
+
 static bool is_replicated_file_synced;
 
 /* A sync of raft/ for the hard state would do, too, but may come much later. */
@@ -195,6 +236,8 @@ END_TEST
 
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
-          test_second_voter_is_noted_durably, test_removed_node_keeps_its_member_id,
+          test_dead_member_stays_for_remove_dead_after,
+          test_dead_member_stays_until_the_upgrade_is_finished, test_second_voter_is_noted_durably,
+          test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,
           test_restarted_node_knows_its_members_at_once)
