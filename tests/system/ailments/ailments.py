@@ -267,5 +267,5 @@ WITHOUT_ROW = {
     "it is the error of one request":
         """cluster_without_leader needs_https needs_http certificate_refused not_listed node_unreachable key_rejected
         tls_not_negotiated unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy
-        versions_differ release_ruled_out""",
+        versions_differ release_ruled_out no_such_path""",
 }
