@@ -4,6 +4,7 @@
 #include "common/wire.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/stream.h"
+#include "proto/contracts/reasons.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -256,14 +257,16 @@ static int find_route(struct request *request, struct problem *problem)
     }
     if (request->route)
         return 0;
-    if (!allowed && request->head.accept && strstr(request->head.accept, "text/html"))
-        return problem_set(
-            problem, HTTP_NOT_FOUND,
-            "this path does not exist; the console is at / of http_addr. A proxy must replace "
-            "its sub-path with one slash, in nginx: location /NAME/ { proxy_pass http://NODE/; }");
-    if (!allowed)
-        return problem_set(problem, HTTP_NOT_FOUND,
-                           "this path does not exist; GET /openapi.json lists all paths");
+    if (!allowed) {
+        bool is_browser = request->head.accept && strstr(request->head.accept, "text/html");
+        problem_set(problem, HTTP_NOT_FOUND, sentence_no_such_path,
+                    is_browser
+                        ? "the console is at / of http_addr. A proxy must replace its sub-path "
+                          "with one slash, in nginx: location /NAME/ { proxy_pass http://NODE/; }"
+                        : "GET /openapi.json lists all paths");
+        problem->code = reason_no_such_path;
+        return HTTP_NOT_FOUND;
+    }
     route_format_allow(allowed, allow);
     problem_set(problem, HTTP_METHOD_NOT_ALLOWED, "this path allows only %s", allow);
     problem->allow = allow;

@@ -48,6 +48,7 @@ static const struct {
     {"POST", "/kv?key=a", "x", NULL, 405, "GET, HEAD, PUT, DELETE"},
     {"PUT", "/status", "x", NULL, 405, "GET, HEAD"},
     {"GET", "/nowhere", NULL, NULL, 404, "this path does not exist"},
+    {"GET", "/v1/status", NULL, NULL, 404, "\"code\":\"no_such_path\""},
     {"GET", "/", NULL, NULL, 200, "/openapi.json"},
     {"HEAD", "/", NULL, NULL, 200, ""},
     {"GET", "/kv?key=q", NULL, "Host: evil.example", 421, "'evil.example': add the name to http_h"},
