@@ -119,6 +119,7 @@ httpd_lib = static_library('httpd',
   'report/nodes.c',
   'report/pages.c',
   'report/sampling.c',
+  'report/upgrade_state.c',
   openapi,
   console_files,
   dependencies: front_dep, implicit_include_directories: false)

@@ -14,6 +14,7 @@
 #include "httpd/http/prometheus.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/server.h"
+#include "httpd/report/upgrade_state.h"
 #include "proto/message.h"
 
 #include <stddef.h>
@@ -268,6 +269,19 @@ static void put_conditions(struct buffer *into, uint32_t conditions)
                       (conditions & IS(name)) != 0);
 #include "proto/status/conditions.def"
 #undef CONDITION
+}
+
+static void put_upgrade(struct buffer *into, const struct node_status *node)
+{
+    unsigned older = 0;
+    for (uint32_t i = 0; i < node->raft.servers_count; i++)
+        older += node->upgrade.is_older[i];
+    put_single(into, "conure_upgrade_finished",
+               "0 until finish-upgrade has enabled all features of this node's release.",
+               node->upgrade.is_finished);
+    if (node->upgrade.knows_older)
+        put_single(into, "conure_upgrade_older_members",
+                   "Members that run an older release than this node.", older);
 }
 
 static void put_members(struct buffer *into, const struct raft_status *raft)
@@ -540,6 +554,8 @@ char *exposition_render(const struct front *front, const struct node_status *nod
     put_conditions(&text, conditions);
     if (node->raftd_up)
         put_raft(&text, &node->raft);
+    if (node->upgrade.is_known)
+        put_upgrade(&text, node);
     if (node->storaged_up) {
         put_single(&text, "conure_store_healthy", "0 if the data is damaged or the disk is full.",
                    !conditions_with(conditions, FAILS_STORE));
@@ -571,7 +587,12 @@ static void answer(struct request *request, const struct node_status *node)
     request_answer(request, HTTP_OK, reply_typed(text, PROMETHEUS_TYPE));
 }
 
+static void on_status(struct request *request, const struct node_status *node)
+{
+    upgrade_state_add(request, node, answer);
+}
+
 void exposition_serve(struct request *request)
 {
-    collector_ask_for(request, COLLECT_BOTH | COLLECT_METRICS, answer);
+    collector_ask_for(request, COLLECT_BOTH | COLLECT_METRICS, on_status);
 }

@@ -302,6 +302,15 @@ int nodes_prepare(struct request *request, struct problem *problem)
     return 0;
 }
 
+bool nodes_read_reply(unsigned status, struct wire_reader *body, struct nodes_head *ret_head,
+                      struct raft_status *ret_raft, struct message_list *ret_samples)
+{
+    if (status || nodes_ok_decode(body, ret_head, ret_samples))
+        return false;
+    struct wire_reader encoded = wire_reader_of(ret_head->status, ret_head->status_bytes);
+    return !raft_status_decode(&encoded, &raft_summary_format, ret_raft);
+}
+
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
     static struct raft_status raft;
@@ -309,11 +318,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     struct nodes_head head;
     struct message_list list;
     struct buffer text = {0};
-    if (!status && nodes_ok_decode(body, &head, &list))
-        status = PROTO_STATUS_UNAVAILABLE;
-    struct wire_reader encoded =
-        status ? (struct wire_reader){0} : wire_reader_of(head.status, head.status_bytes);
-    if (status || raft_status_decode(&encoded, &raft_summary_format, &raft)) {
+    if (!nodes_read_reply(status, body, &head, &raft, &list)) {
         answer_unavailable(request, "raftd does not answer on this node");
         return;
     }

@@ -15,6 +15,7 @@
 #include "httpd/http/share.h"
 #include "httpd/report/busiest.h"
 #include "httpd/report/nodes.h"
+#include "httpd/report/upgrade_state.h"
 
 #include <cjson/cJSON.h>
 #include <stdio.h>
@@ -182,6 +183,17 @@ static void status_add_conditions(cJSON *object, uint32_t conditions)
     buffer_free(&text);
 }
 
+static void status_add_upgrade(cJSON *object, const struct node_status *node)
+{
+    cJSON_AddBoolToObject(object, "upgrade_finished", node->upgrade.is_finished);
+    if (node->upgrade.is_finished || !node->upgrade.knows_older)
+        return;
+    cJSON *older = cJSON_AddArrayToObject(object, "older_members");
+    for (uint32_t i = 0; i < node->raft.servers_count; i++)
+        if (node->upgrade.is_older[i])
+            cJSON_AddItemToArray(older, cJSON_CreateString(node->raft.servers[i].id));
+}
+
 char *pages_render_status(const struct node_status *node, const struct config *config,
                           const struct busy_period *busy, bool shows_hash, uint32_t conditions)
 {
@@ -193,6 +205,8 @@ char *pages_render_status(const struct node_status *node, const struct config *c
     status_add_former(object, raft, config);
     cJSON_AddStringToObject(object, "node_id", config->node_id);
     cJSON_AddStringToObject(object, "version", CONURE_VERSION);
+    if (node->upgrade.is_known)
+        status_add_upgrade(object, node);
     cJSON_AddBoolToObject(object, "insecure", config->insecure);
     cJSON_AddBoolToObject(object, "raftd_up", node->raftd_up);
     cJSON_AddBoolToObject(object, "storaged_up", node->storaged_up);
@@ -220,9 +234,14 @@ static void answer_status_page(struct request *request, const struct node_status
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }
 
+static void on_status(struct request *request, const struct node_status *node)
+{
+    upgrade_state_add(request, node, answer_status_page);
+}
+
 void pages_serve_status(struct request *request)
 {
-    collector_ask_for(request, COLLECT_BOTH | COLLECT_HASH, answer_status_page);
+    collector_ask_for(request, COLLECT_BOTH | COLLECT_HASH, on_status);
 }
 
 /* ---- /raft/... ---- */

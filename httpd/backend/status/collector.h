@@ -23,6 +23,10 @@ struct node_status {
     unsigned errors[UPSTREAMS_COUNT]; /* why not, as a PROTO_STATUS */
     struct raft_status raft;
     struct store_status store;
+    struct { /* all false, unless the status has passed through httpd/report/upgrade_state.h */
+        bool is_known, is_finished, knows_older;
+        bool is_older[STATUS_SERVERS_MAX]; /* one for each element of raft.servers */
+    } upgrade;
 };
 
 typedef void collector_fn(void *context, const struct node_status *status);

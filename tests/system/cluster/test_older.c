@@ -102,6 +102,12 @@ static struct answer finish_upgrade(unsigned via)
     return session_do(&cluster.session, via, "POST", "/finish-upgrade", NULL, 0, NULL);
 }
 
+static bool shows(const char *page, const char *text)
+{
+    struct answer answer = session_ask(&cluster.session, 1, "GET", page, NULL, 0, NULL);
+    return answer.status == 200 && strstr(answer.body, text);
+}
+
 /* Starts a cluster whose first node, which creates it, is older. */
 static struct node *start_older(void)
 {
@@ -183,7 +189,12 @@ START_TEST(test_operator_finishes_an_upgrade)
     CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, 3), CLUSTER_SETTLE_MS);
     acquire_locks("upgraded");
     CLUSTER_CHECK(&cluster, !cluster_log_count(&cluster, "event=release_required", NULL, NULL));
+    CLUSTER_WAIT(&cluster, shows("/status", "\"upgrade_finished\":false,\"older_members\":[]"),
+                 CLUSTER_SETTLE_MS);
+    CLUSTER_WAIT(&cluster, shows("/metrics", "\nconure_upgrade_finished 0\n"), CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, finish_upgrade(1).status == 200, CLUSTER_SETTLE_MS);
+    CLUSTER_WAIT(&cluster, shows("/status", "\"upgrade_finished\":true"), CLUSTER_SETTLE_MS);
+    CLUSTER_WAIT(&cluster, shows("/metrics", "\nconure_upgrade_finished 1\n"), CLUSTER_SETTLE_MS);
     CLUSTER_CHECK(&cluster, finish_upgrade(2).status == 200);
     acquire_locks("finished");
     CLUSTER_WAIT(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1,
