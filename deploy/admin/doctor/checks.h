@@ -37,6 +37,7 @@ void check_scrub(struct doctor *doctor);
 void check_backup(struct doctor *doctor);
 void check_clients(struct doctor *doctor);
 void check_members(struct doctor *doctor);
+void check_upgrade(struct doctor *doctor); /* prints nothing if the node does not know the state */
 void check_time(struct doctor *doctor);
 
 /* Whether another member says over HTTP that it has a leader. */

@@ -1,5 +1,5 @@
 /* Checks of the other members, or of the seeds while the node knows no members, and of the
- * cluster's time. */
+ * cluster's upgrade and time. */
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/user.h"
 
@@ -300,6 +300,30 @@ void check_members(struct doctor *doctor)
                                                            : doctor->is_running ? "answer"
                                                                                 : "run");
     fetched_free(&members);
+}
+
+/* ---- the upgrade ---- */
+
+/* An unfinished upgrade is only a warning, because the operator may want to keep the way back. */
+void check_upgrade(struct doctor *doctor)
+{
+    struct fetched status = {.status = 0};
+    if (doctor->is_running)
+        status = fetch(doctor->config, (struct fetch_call){.path = "/status"});
+    const cJSON *finished = json_get(status.json, "upgrade_finished"), *member;
+    const char *version = json_get_text(status.json, "version");
+    if (cJSON_IsTrue(finished))
+        finding_ok("all features of %s are enabled", version);
+    else if (finished)
+        finding_warning(
+            "the upgrade to %s is not finished" THEN
+            "Once all members run it, and you will not downgrade: conure-repl finish-upgrade",
+            version);
+    cJSON_ArrayForEach(member, json_get(status.json, "older_members"))
+    {
+        finding_warning("%s still runs an older release", cJSON_GetStringValue(member));
+    }
+    fetched_free(&status);
 }
 
 /* ---- the time in the log ---- */

@@ -131,6 +131,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"backup", check_backup},
         {"clients", check_clients},
         {"members", check_members},
+        {"upgrade", check_upgrade},
         {"time", check_time},
     };
     struct doctor doctor = {.config = config};
