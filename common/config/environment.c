@@ -65,13 +65,14 @@ void environment_clear(void)
 
 /* ---- typos ---- */
 
-/* Those that Kubernetes sets for a Service, and those of the shell and the tests that resemble a key. */
+/* Those that Kubernetes sets for a Service, and those of the shell, the clients and the tests that
+ * resemble a key. */
 static bool has_other_purpose(const char *name)
 {
     static const char *const patterns[] = {
-        "*_PORT",        "*_PORT_*",           "*_SERVICE_HOST",   PREFIX "SEED",
-        PREFIX "KEEP",   PREFIX "TOKEN",       PREFIX "SERVER",    PREFIX "SETTINGS",
-        PREFIX "CACERT", PREFIX "CLIENT_CERT", PREFIX "CLIENT_KEY"};
+        "*_PORT",        "*_PORT_*",           "*_SERVICE_HOST",    PREFIX "SEED",
+        PREFIX "KEEP",   PREFIX "TOKEN",       PREFIX "SERVER",     PREFIX "SETTINGS",
+        PREFIX "CACERT", PREFIX "CLIENT_CERT", PREFIX "CLIENT_KEY", PREFIX "SERVERS"};
     for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
         if (!fnmatch(patterns[i], name, 0))
             return true;

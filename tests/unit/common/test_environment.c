@@ -95,10 +95,11 @@ START_TEST(test_environment_of_other_programs_does_no_harm)
     static const char *const suffixes[] = {
         "PORT",          "SERVICE_HOST",       "SERVICE_PORT",        "SERVICE_PORT_HTTP",
         "PORT_8081_TCP", "PORT_8081_TCP_ADDR", "PORT_8081_TCP_PROTO", "PORT_8081_TCP_PORT"};
-    static const char *const own[] = {"BENCH",    "BIN",      "DOWNLOADS", "FAULT",  "FENCE",
-                                      "KEEP",     "LOG",      "NIGHTLY",   "NUMBER", "PREVIOUS",
-                                      "RESTARTS", "SANDBOX",  "SEED",      "TOKEN",  "SHARED_FD",
-                                      "FILES",    "TEST_DATA"};
+    static const char *const own[] = {
+        "BENCH",   "BIN",      "DOWNLOADS", "FAULT",       "FENCE",      "KEEP",
+        "LOG",     "NIGHTLY",  "NUMBER",    "PREVIOUS",    "RESTARTS",   "SANDBOX",
+        "SEED",    "TOKEN",    "SHARED_FD", "FILES",       "TEST_DATA",  "SERVER",
+        "SERVERS", "SETTINGS", "CACERT",    "CLIENT_CERT", "CLIENT_KEY", "NEW"};
     static struct config before;
     char name[64];
     use_file("");
