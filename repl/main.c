@@ -128,5 +128,7 @@ int main(int argc, char **argv)
         return show_help();
     if (settings_apply(&options, &error) || (options.escapes && unescape(words, count, &error)))
         return fail_usage(error.text);
+    if (!options.help && !(count && word_is(&words[0], "help")))
+        settings_warn_of_default(&options);
     return run(&options, words, count);
 }

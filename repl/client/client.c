@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/entropy.h"
+#include "proto/contracts/reasons.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -154,6 +155,47 @@ static enum outcome attempt_exchange(struct attempt *attempt, const char *url, b
     return OUTCOME_BROKEN; /* the proxy may have sent the request before */
 }
 
+/* Whether /livez of the server responds like a node. The answer is a 404 again afterwards. */
+static bool is_node(const struct attempt *attempt, const char *server)
+{
+    struct exchange_answer *answer = &attempt->client->answer;
+    struct client_request request = {.method = "GET",
+                                     .servers = attempt->request->servers,
+                                     .token = attempt->request->token,
+                                     .is_unchecked = attempt->request->is_unchecked};
+    struct attempt probe = *attempt;
+    char url[REPL_URL_BYTES_MAX];
+    probe.request = &request;
+    probe.header = NULL;
+    snprintf(url, sizeof(url), "%s/livez", server);
+    bool is_live = attempt_exchange(&probe, url, false) == OUTCOME_ANSWERED &&
+                   answer->status == 200 && answer->body.length == 3 &&
+                   !memcmp(answer->body.bytes, "OK\n", 3);
+    answer->status = 404;
+    answer->body.length = 0;
+    return is_live;
+}
+
+/* Every web server has the status 404, but only that of a node means that a key or lease is absent. All
+ * releases send a title, the status and a detail, and unlike most frameworks no type. Any other body
+ * needs a second request, because a proxy may have replaced the node's body by its own error page. */
+static enum outcome judge_not_found(const struct attempt *attempt, const char *server)
+{
+    cJSON *problem = client_json(&attempt->client->answer);
+    const char *detail = json_get_text(problem, "detail");
+    bool is_of_node = json_get(problem, "title") && json_get_number(problem, "status", 0) == 404 &&
+                      detail[0] && !json_get(problem, "type");
+    bool is_wrong_path = reason_is(reason_no_such_path, json_get_text(problem, "code"), detail);
+    cJSON_Delete(problem);
+    if (!is_wrong_path && (is_of_node || is_node(attempt, server)))
+        return OUTCOME_ANSWERED;
+    (void)error_set(attempt->error, 0,
+                    "this server is probably not ConureDB's HTTP API (HTTP 404): check the %s",
+                    is_wrong_path ? "path in its URL, and the rules of a proxy"
+                                  : "host and the port, which must be that of http_addr");
+    return OUTCOME_FOREIGN;
+}
+
 /* Sends the request to one server and follows its redirects. A server that redirects a write has
  * not applied it, so following redirects cannot apply it twice. */
 static enum outcome attempt_server(struct attempt *attempt, const char *server)
@@ -169,6 +211,8 @@ static enum outcome attempt_server(struct attempt *attempt, const char *server)
         enum outcome outcome = attempt_exchange(attempt, url, redirects > 0);
         if (outcome != OUTCOME_ANSWERED && redirects > 0)
             add_server(attempt->error, "redirected to ", url, url_server_length(url));
+        if (outcome == OUTCOME_ANSWERED && attempt->client->answer.status == 404)
+            return judge_not_found(attempt, server);
         if (outcome != OUTCOME_ANSWERED || !follow(attempt, url, &code))
             return outcome;
         if (code) {
@@ -185,7 +229,7 @@ static enum client_result result_of(enum outcome outcome, enum outcome_verdict v
     static const enum client_result results[] = {
         [OUTCOME_ANSWERED] = CLIENT_ANSWERED,  [OUTCOME_NOT_SENT] = CLIENT_UNAVAILABLE,
         [OUTCOME_BROKEN] = CLIENT_UNAVAILABLE, [OUTCOME_INTERRUPTED] = CLIENT_INTERRUPTED,
-        [OUTCOME_TOO_LARGE] = CLIENT_FAILED,
+        [OUTCOME_TOO_LARGE] = CLIENT_FAILED,   [OUTCOME_FOREIGN] = CLIENT_FOREIGN,
     };
     return verdict == VERDICT_UNKNOWN ? CLIENT_UNKNOWN : results[outcome];
 }
@@ -269,7 +313,8 @@ static enum outcome attempt_servers(struct attempt *attempt, enum client_result 
             attempt->until_ms = clock_monotonic_ms() + request->timeout_ms;
         verdict = outcome_judge(outcome, client->answer.status, request->is_write);
         bool is_answered = outcome == OUTCOME_ANSWERED;
-        if (outcome == OUTCOME_BROKEN || (outcome == OUTCOME_NOT_SENT && i == 0) ||
+        if (outcome == OUTCOME_BROKEN || outcome == OUTCOME_FOREIGN ||
+            (outcome == OUTCOME_NOT_SENT && i == 0) ||
             (is_answered && client->answer.status == 504))
             strcpy(client->preferred, servers->urls[(attempt->server + 1) % servers->count]);
         else if (is_answered && verdict == VERDICT_DONE)

@@ -39,6 +39,7 @@ enum client_result {
     CLIENT_UNKNOWN,      /* a write that may or may not have been applied */
     CLIENT_INTERRUPTED,  /* a read that the user cancelled */
     CLIENT_FAILED,       /* the request or the answer is too large, or the clusters differ */
+    CLIENT_FOREIGN,      /* the server is probably not a node's HTTP API; nothing was done */
 };
 
 /* Sets `error` unless it returns CLIENT_ANSWERED. */

@@ -28,6 +28,8 @@ enum outcome_verdict outcome_judge(enum outcome outcome, long status, bool is_wr
     case OUTCOME_INTERRUPTED:
     case OUTCOME_TOO_LARGE:
         return is_write ? VERDICT_UNKNOWN : VERDICT_DONE;
+    case OUTCOME_FOREIGN:
+        return VERDICT_DONE;
     case OUTCOME_ANSWERED:
         break;
     }

@@ -20,6 +20,7 @@ enum outcome {
     OUTCOME_BROKEN,      /* the connection ended before the answer was complete */
     OUTCOME_INTERRUPTED, /* cancelled by the user or by exchange_data_fn, perhaps after sending */
     OUTCOME_TOO_LARGE,   /* the answer exceeds REPL_ANSWER_BYTES_MAX */
+    OUTCOME_FOREIGN, /* a 404 that says nothing about the data, because the URL is not that of the API */
 };
 
 enum outcome_verdict {

@@ -173,6 +173,7 @@ int request_check(const struct invocation *invocation, const struct client_reque
     case CLIENT_INTERRUPTED:
         return FAIL(invocation, EXIT_CODE_FAILURE, "interrupted");
     case CLIENT_FAILED:
+    case CLIENT_FOREIGN:
         break;
     }
     return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error->text);

@@ -1,5 +1,6 @@
 #include "repl/client/settings.h"
 
+#include "common/config/environment.h"
 #include "common/config/value.h"
 
 #include <errno.h>
@@ -128,6 +129,7 @@ int settings_apply(struct options *options, struct error *error)
         return error_set(error, -EINVAL, "%s: the key server is missing", settings.file);
     if (!options->has_servers)
         options->servers = settings.servers;
+    options->has_servers = true;
     if (url_servers_contain(&settings.servers, &options->servers))
         return use_credentials(&settings, options, error);
     if (options_contain(options->given, "--settings") &&
@@ -135,4 +137,14 @@ int settings_apply(struct options *options, struct error *error)
         return error_set(error, -EINVAL, "CONURE_SERVER names a server that is not in %s: unset it",
                          settings.file);
     return 0;
+}
+
+/* The shell must not follow the variable of the client files: a script that has always written to
+ * localhost would then write to another cluster. */
+void settings_warn_of_default(const struct options *options)
+{
+    if (!options->has_servers && !options->servers.socket[0] && environment_get("servers"))
+        fprintf(stderr,
+                "conure-repl: warning: the shell ignores CONURE_SERVERS, and uses " DEFAULT_SERVER
+                ": set CONURE_SERVER or CONURE_SETTINGS, or use --server\n");
 }

@@ -230,6 +230,13 @@ test('shell', find_program('clients/shell.py'), suite: 'integration', timeout: 6
   args: meson.project_build_root())
 test('shell_connections', find_program('clients/shell_connections.py'), suite: 'integration', timeout: 600,
   depends: binaries, args: meson.project_build_root())
+wrong_target = find_program('clients/wrong_target.py')
+test('wrong_port', wrong_target, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'NotFound'])
+test('wrong_port_previous', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600,
+  depends: binaries, args: [meson.project_build_root(), wrong_target.full_path(), meson.project_build_root(), 'NotFound'])
+test('wrong_variable', wrong_target, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Variable'])
 test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "repl/client/request.h"
 #include "repl/client/table.h"
+#include "repl/commands/cluster/upgrade.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,14 +13,31 @@
 
 int command_status(const struct invocation *invocation)
 {
-    /* A healthy node does not have the first three. */
-    static const char *const names[] = {
-        "unavailable_reason", "conditions",    "backup_problem", "node_id", "state",
-        "leader_id",          "leader_url",    "members",        "version", "keys",
-        "file_bytes",         "applied_index", "undo_reach",     NULL};
+    /* The summary of a healthy node whose upgrade is finished does not have the first five. */
+    static const char *const names[] = {"upgrade_finished",
+                                        "older_members",
+                                        "unavailable_reason",
+                                        "conditions",
+                                        "backup_problem",
+                                        "node_id",
+                                        "state",
+                                        "leader_id",
+                                        "leader_url",
+                                        "members",
+                                        "version",
+                                        "keys",
+                                        "file_bytes",
+                                        "applied_index",
+                                        "undo_reach",
+                                        NULL};
     struct client_request request = {.method = "GET", .path = "/status"};
     int exit_code = request_run(invocation, &request);
-    return exit_code ? exit_code : print_object_summary(invocation, names);
+    if (exit_code)
+        return exit_code;
+    cJSON *status = client_json(&invocation->session->client.answer);
+    bool is_finished = cJSON_IsTrue(json_get(status, names[0]));
+    cJSON_Delete(status);
+    return print_object_summary(invocation, is_finished ? names + 1 : names);
 }
 
 /* ---- members ---- */
@@ -237,6 +255,8 @@ int command_change(const struct invocation *invocation)
 {
     struct buffer text = {0};
     int exit_code = post(invocation);
+    if (word_is(&invocation->words[0], "finish-upgrade"))
+        exit_code = upgrade_check(invocation, exit_code);
     if (exit_code)
         return exit_code;
     buffer_printf(&text, invocation->options->json ? "{\"ok\":true}\n" : "OK\n");

@@ -19,3 +19,5 @@ foreach name, upgrade : upgrades
       env: {'CONURE_BIN': meson.project_build_root(), 'CK_RUN_CASE': 'test_upgrade_after_an_unfinished_one'})
   endif
 endforeach
+test('unfinished_upgrade', find_program('../previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), find_program('unfinished.py').full_path(), meson.project_build_root()])

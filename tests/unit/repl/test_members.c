@@ -173,7 +173,7 @@ START_TEST(test_changes_send_their_operands)
         ck_assert_int_eq(run(cases[i].line, server.url, NULL), 0);
         ck_assert_str_eq(output, "OK\n");
         server_close(&server);
-        const char *request = server.requests[server.requests_count - 1];
+        const char *request = server.requests[0];
         size_t length = strlen(request), tail = strlen(cases[i].body);
         ck_assert_msg(!strncmp(request, cases[i].begin, strlen(cases[i].begin)), "%s", request);
         ck_assert_msg(length > tail && !strcmp(request + length - tail, cases[i].body), "%s",
@@ -182,6 +182,44 @@ START_TEST(test_changes_send_their_operands)
     ck_assert_int_eq(run("remove a\\x00b", "http://127.0.0.1:1", NULL), 2);
     ck_assert_int_eq(run("join node2", "http://127.0.0.1:1", NULL), 2);
     ck_assert_int_eq(run("remove", "http://127.0.0.1:1", NULL), 2);
+}
+END_TEST
+
+/* Node a responds, and its sample is outdated. tests/release/upgrade/unfinished.py has real nodes. */
+START_TEST(test_finish_upgrade_names_older_members)
+{
+    static const char nodes[] =
+        "{\"members\":[{\"id\":\"a\",\"version\":\"0.8.0\"},{\"id\":\"b\",\"version\":\"0.9.0\"},"
+        "{\"id\":\"c\",\"version\":\"" CONURE_VERSION "\"},{\"id\":\"d\",\"reachable\":false}]}";
+    static const struct {
+        const char *response, *version, *is_finished, *named;
+        int exit_code;
+    } cases[] = {
+        {"200 OK", "0.9.0", "null", "ab", 1},
+        {"200 OK", "0.9.0", "true", "ab", 1},
+        {"409 Conflict", CONURE_VERSION, "false", "bd", 1},
+        {"200 OK", CONURE_VERSION, "true", "", 0},
+    };
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        char status[100], line[32];
+        snprintf(status, sizeof(status),
+                 "{\"node_id\":\"a\",\"version\":\"%s\",\"upgrade_finished\":%s}", cases[i].version,
+                 cases[i].is_finished);
+        struct row rows[] = {{"POST /finish-upgrade ", cases[i].response, "OK\n"},
+                             {"GET /status ", "200 OK", status},
+                             {"GET /nodes ", "200 OK", nodes},
+                             {NULL}};
+        struct server server = {.rows = rows};
+        server_open(&server);
+        ck_assert_int_eq(run("finish-upgrade", server.url, NULL), cases[i].exit_code);
+        server_close(&server);
+        ck_assert_msg(!strstr(output, "OK\n") == (cases[i].exit_code != 0), "%s", output);
+        for (const char *id = "abcd"; *id; id++) {
+            snprintf(line, sizeof(line), "finish-upgrade: %c ", *id);
+            ck_assert_msg(!strstr(output, line) == !strchr(cases[i].named, *id), "%u: %s", i,
+                          output);
+        }
+    }
 }
 END_TEST
 
@@ -201,8 +239,11 @@ START_TEST(test_changes_failures_have_their_exit_codes)
         {"504 Gateway Timeout", 5, "outcome unknown"},
     };
     for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        struct row rows[] = {{"POST /remove ", cases[i].status, "{\"detail\":\"the reason\"}"},
-                             {NULL}};
+        char body[100];
+        snprintf(body, sizeof(body),
+                 "{\"title\":\"Error\",\"status\":%.3s,\"detail\":\"the reason\"}",
+                 cases[i].status);
+        struct row rows[] = {{"POST /remove ", cases[i].status, body}, {NULL}};
         struct server server = {.rows = rows};
         server_open(&server);
         ck_assert_int_eq(run("remove node2", server.url, NULL), cases[i].exit_code);
@@ -257,6 +298,6 @@ UNIT_MAIN("members", test_members_are_requested_from_the_leader,
           test_members_are_shown_without_the_leader, test_failures_of_all_servers_are_reported,
           test_members_are_not_those_that_a_removed_node_remembers,
           test_members_unexpected_answer_is_a_failure, test_failures_of_a_proxy,
-          test_changes_send_their_operands, test_changes_failures_have_their_exit_codes,
-          test_changes_go_to_the_leader_that_is_named,
+          test_changes_send_their_operands, test_finish_upgrade_names_older_members,
+          test_changes_failures_have_their_exit_codes, test_changes_go_to_the_leader_that_is_named,
           test_changes_of_nodes_that_name_each_other_end)

@@ -7,7 +7,8 @@
 #include <string.h>
 
 #define OK_AT(revision) "200 OK\r\nX-Conure-Revision: " revision
-#define MISSING "404 Not Found", "{\"detail\":\"no such key\"}"
+#define MISSING                                                                                    \
+    "404 Not Found", "{\"title\":\"Not Found\",\"status\":404,\"detail\":\"no such key\"}"
 
 static struct server server;
 

@@ -1,0 +1,9 @@
+/* Checks the result of finish-upgrade. A node can finish only the upgrade to its own release. So a node
+ * that is not upgraded yet reports success, and the shell has to compare the versions of the members. */
+#pragma once
+
+#include "repl/client/session.h"
+
+/* Takes the exit code of POST /finish-upgrade, names the members that prevent the upgrade from being
+ * finished, and returns the exit code of the command. */
+int upgrade_check(const struct invocation *invocation, int exit_code);
