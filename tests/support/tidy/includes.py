@@ -98,7 +98,7 @@ ALLOWED = {
     "repl/commands/cluster": ["storaged/backup", *SHELL],
     "repl/commands/files": ["repl/commands/keys", "repl/commands/history", *SHELL],
     "repl/commands/history": SHELL,
-    "repl/commands/import": SHELL,
+    "repl/commands/import": ["repl/commands/files", *SHELL],
     "repl/commands/keys": SHELL,
     "repl/commands/locks": SHELL,
     "repl/commands/top": SHELL,
