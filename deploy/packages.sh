@@ -33,6 +33,7 @@ select_group() {
     etcd) unpack etcd-server ;;
     system)
         install git openssh-client btrfs-progs jq python3-requests python3-gevent mypy node-typescript node-undici zsh
+        install python3-yaml python3-dotenv python3-javaproperties
         unpack nginx nginx-common e2fsprogs xfsprogs $promtool ;;
     browser)
         # Chromium needs a session bus, and the default one brings the services of systemd and D-Bus.

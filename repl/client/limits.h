@@ -121,6 +121,13 @@
 #define REPL_IMPORT_BYTES (1u << 20)
 /* import --if-absent asks whether all keys of a group exist. For fewer, that saves too few requests. */
 #define REPL_IMPORT_SKIPPED_KEYS_MIN 16u
+/* import: a configuration file is checked before the first write, so it is held in memory. A larger
+ * file is refused, and so is one whose keys and values are larger, for example because of YAML's
+ * aliases. Each name counts with REPL_PLAN_KEY_BYTES besides its key and value. */
+#define REPL_IMPORT_DOCUMENT_BYTES_MAX (64u << 20)
+/* import: a YAML mapping that merges one that merges another, and so on. More levels are refused,
+ * because a mapping can merge itself. */
+#define REPL_IMPORT_MERGES_MAX 64u
 
 /* revert --prefix, push, copy, move: keys and bytes of one transaction, the most that a server accepts.
  * Further keys are written by further transactions, and larger values alone. */

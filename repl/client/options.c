@@ -232,6 +232,9 @@ static const struct option_row table[] = {
     {"--overwrite", NULL, NULL, "replace keys that exist", SET(overwrite)},
     {"--csv", NULL, NULL, "the file has two columns, also without the header \"key,value\"",
      SET(csv)},
+    {"--format", NULL, "FORMAT",
+     "json, yaml, env, properties, consul or csv (default: by the content or the name of the file)",
+     SET(file_format)},
     {"--delete", NULL, NULL, "also delete what the source does not have", SET(deletes)},
     {"--exclude", NULL, "PATTERN",
      "leave out the files and folders that match, such as '*~', and keep their keys", add_excluded},
@@ -247,7 +250,8 @@ static const struct option_row table[] = {
      set_retries},
     {"--require-keys", NULL, NULL, "do not run the program if no key sets a variable",
      SET(require_keys)},
-    {"--allow", NULL, "NAME", "let a key set this protected variable, such as PATH", add_allowed},
+    {"--allow", NULL, "NAME",
+     "let a key set this variable, which is protected (PATH) or not in upper case", add_allowed},
     {"--read", NULL, "PREFIX", "allow reading the keys that begin with PREFIX", add_read},
     {"--write", NULL, "PREFIX", "allow writing the keys that begin with PREFIX", add_write},
     {"--cluster", NULL, NULL,
@@ -378,6 +382,24 @@ static bool is_option(const struct word *word)
     return word->bytes[1] == '-' || options_find(word);
 }
 
+/* Only for import, --prefix has a value. Takes the option and its value from words[*at], if both are there. */
+static bool take_key_prefix(struct options *options, const struct word *words, unsigned count,
+                            unsigned *at, bool is_import)
+{
+    static const char joined[] = "--prefix=";
+    const struct word *word = &words[*at];
+    bool is_operand =
+        is_import && word_is(word, "--prefix") && *at + 1 < count && !is_option(word + 1);
+    if (!is_operand && strncmp(word->bytes, joined, strlen(joined)))
+        return false;
+    options->prefix_is_operand = is_operand;
+    options->key_prefix = is_operand ? word[1]
+                                     : (struct word){.bytes = word->bytes + strlen(joined),
+                                                     .length = word->length - strlen(joined)};
+    *at += 1u + is_operand;
+    return true;
+}
+
 int options_parse(struct options *options, struct word *words, unsigned *count, struct error *error)
 {
     unsigned kept = 0, at = 0;
@@ -389,6 +411,8 @@ int options_parse(struct options *options, struct word *words, unsigned *count, 
             options->dashes_at = kept;
             at++;
         } else if (!ended && is_option(&words[at])) {
+            if (take_key_prefix(options, words, *count, &at, kept && word_is(&words[0], "import")))
+                continue;
             int code = option_parse(options, words, *count, &at, error);
             if (code)
                 return code;
@@ -396,6 +420,8 @@ int options_parse(struct options *options, struct word *words, unsigned *count, 
             words[kept++] = words[at++];
         }
     }
+    if (options->key_prefix.bytes && !(kept && word_is(&words[0], "import")))
+        return error_set(error, -EINVAL, "--prefix: takes no value");
     if (options->token_servers && !url_servers_contain(options->token_servers, &options->servers))
         options->token[0] = '\0';
     *count = kept;

@@ -45,6 +45,9 @@ struct options {
     bool deletes;            /* push, pull: also delete what the source lacks */
     bool overwrite;          /* copy, move: replace keys that exist */
     bool csv;                /* import: CSV, also without a header */
+    const char *file_format; /* import: a name in import_format.c; NULL: not given */
+    struct word key_prefix;  /* import: the value of --prefix; without bytes: not given */
+    bool prefix_is_operand;  /* import: that value was a word of its own */
     bool escapes;            /* the operands on the command line contain escapes */
     bool timing;             /* print how long a command took */
     char token[REPL_TOKEN_BYTES_MAX + 1];    /* sent with each request; "": none */

@@ -24,6 +24,7 @@ static const struct meaning {
     {"--ttl", "put", "delete the key after this time, unless it is written again (default: never)"},
     {"--ttl", "lock elect", "release the lock this long after its owner has died (default 10s)"},
     {"--prefix", "scan watch du export locks", "has no effect: the operand is always a prefix"},
+    {"--prefix", "import", "followed by a PREFIX, such as app/: store the keys in that folder"},
     {"--author", "revert",
      "only keys that this client changed last, such as token:alice; implies --glob"},
     {"--if-absent", "put", "only if the key does not exist; otherwise the exit code is 4"},

@@ -66,6 +66,8 @@ static const char *find_obstacle(const struct command *command, const struct inv
     if (option->format && !strcmp(command->name, "revert") && !options->prefix &&
         !options_have_patterns(options))
         return "it needs --prefix";
+    if (!strcmp(option->name, "--prefix") && !strcmp(command->name, "import"))
+        return "it needs a value, such as app/";
     if (word_is_listed(option->name, RIGHTS) && !word_is(&invocation->words[1], "create"))
         return "it is for token create";
     if (!strcmp(option->name, "--limit") && !strcmp(command->name, "lease") &&

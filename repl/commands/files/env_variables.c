@@ -54,11 +54,18 @@ static char *name_of(const char *text, size_t length)
     return name;
 }
 
-static bool is_protected(const struct options *options, const char *name)
+static bool is_allowed(const struct options *options, const char *name)
 {
     for (unsigned i = 0; i < options->allowed.count; i++)
         if (!strcmp(options->allowed.names[i], name))
-            return false;
+            return true;
+    return false;
+}
+
+static bool is_protected(const struct options *options, const char *name)
+{
+    if (is_allowed(options, name))
+        return false;
     for (size_t i = 0; i < sizeof(protected_names) / sizeof(*protected_names); i++)
         if (!fnmatch(protected_names[i], name, 0))
             return true;
@@ -70,7 +77,10 @@ static char *choose_name(const struct follower *follower, struct bytes key)
 {
     size_t skipped = key.length < follower->prefix.length ? key.length : follower->prefix.length;
     char reason[ERROR_TEXT_BYTES];
-    char *name = name_of((const char *)key.bytes + skipped, key.length - skipped);
+    const char *rest = (const char *)key.bytes + skipped;
+    char *name = name_of(rest, key.length - skipped);
+    if (name && is_allowed(follower->invocation->options, rest))
+        strcpy(name, rest);
     if (!name) {
         follower_refuse(follower, key,
                         "left out: a name consists of letters, digits and _ / - . and does not "
@@ -103,6 +113,17 @@ static struct bytes trim_single_line(struct bytes value)
     if (newline && end > begin && value.bytes[end - 1] == '\r')
         end--;
     return (struct bytes){value.bytes + begin, end - begin};
+}
+
+bool env_variables_is_unchanged(struct bytes name, struct bytes value)
+{
+    struct buffer text = {0};
+    buffer_printf(&text, "%.*s%c", (int)name.length, (const char *)name.bytes, '\0');
+    char *passed = name_of((const char *)text.bytes, name.length);
+    bool is_same = passed && !strcmp(passed, (const char *)text.bytes);
+    free(passed);
+    buffer_free(&text);
+    return is_same && trim_single_line(value).length == value.length;
 }
 
 /* previous: in the order of names; NULL: there is none. */

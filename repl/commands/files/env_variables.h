@@ -14,5 +14,7 @@ struct env_variables {
  * and left out. False after an error was printed: two keys have one name, or a program cannot receive
  * a value. */
 bool env_variables_make(const struct follower *follower, struct env_variables *ret_variables);
+/* True if a key with this name below the prefix becomes a variable with the same name and value. */
+bool env_variables_is_unchanged(struct bytes name, struct bytes value);
 bool env_variables_equal(const struct env_variables *a, const struct env_variables *b);
 void env_variables_free(struct env_variables *variables);

@@ -6,8 +6,11 @@
 #include "common/progress.h"
 #include "common/text.h"
 #include "proto/contracts/etcd_file.h"
-#include "repl/client/request.h"
+#include "repl/client/batch.h"
+#include "repl/commands/files/env_variables.h"
+#include "repl/commands/files/folder_path.h"
 #include "repl/commands/import/import_csv.h"
+#include "repl/commands/import/import_format.h"
 #include "repl/commands/import/import_json.h"
 
 #include <errno.h>
@@ -15,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 struct item {
     size_t at, key_bytes, value_bytes; /* in struct import.bytes: the key, then the value */
@@ -23,10 +27,15 @@ struct item {
 struct import {
     const struct invocation *invocation;
     const char *name;
+    struct bytes prefix;
+    const struct import_format *format; /* NULL: the content says which */
     struct text_file file;
+    struct error error;
     bool is_csv;
     struct import_csv csv;
     struct import_json json;
+    struct import_document document;
+    struct buffer key; /* of the last entry, with the prefix */
     struct buffer bytes;
     struct item items[REPL_IMPORT_KEYS];
     unsigned count;
@@ -236,41 +245,184 @@ static int add(struct import *import, const struct import_entry *entry)
     return exit_code;
 }
 
-/* Finds the first byte that says which format this is. */
-static int open_format(struct import *import, struct error *error)
+/* Puts the prefix before the key, and checks the entry. */
+static int place(struct import *import, struct import_entry *entry)
 {
-    int code = text_file_begin_unless_etcd(&import->file, error);
+    struct buffer *key = &import->key;
+    key->length = 0;
+    folder_path_append_prefix(import->prefix, key);
+    buffer_append(key, entry->key.bytes, entry->key.length);
+    if (entry->key.length)
+        entry->key = (struct json_text){key->bytes, key->length};
+    return check(entry, &import->error);
+}
+
+static int read_entry(struct import *import, struct import_entry *ret_entry)
+{
+    return import->is_csv ? import_csv_next(&import->csv, ret_entry, &import->error)
+                          : import_json_next(&import->json, ret_entry, &import->error);
+}
+
+/* Finds the first byte that says which format this is. */
+static int open_entries(struct import *import)
+{
     int byte = text_file_skip_space(&import->file);
-    import->is_csv = import->invocation->options->csv || (byte != '{' && byte != '[');
+    import->is_csv =
+        import->csv.may_lack_header || (!import->json.is_consul && byte != '{' && byte != '[');
     import->csv.file = import->json.file = &import->file;
-    import->csv.may_lack_header = import->invocation->options->csv;
     import->csv.has_escapes = import->invocation->options->escapes;
-    return code || byte != EOF || ferror(import->file.file)
-               ? code
-               : error_set(error, -EINVAL, "there is nothing in it");
+    return byte != EOF ? 0 : error_set(&import->error, -EINVAL, "there is nothing in it");
+}
+
+/* Returns an exit code. `code` is the last result of a reader. */
+static int check_reading(const struct import *import, int code)
+{
+    bool is_unreadable = ferror(import->file.file);
+    return is_unreadable || code < 0
+               ? FAIL(import->invocation, EXIT_CODE_FAILURE, "%s: %s", import->name,
+                      is_unreadable ? strerror(errno) : import->error.text)
+               : EXIT_CODE_OK;
+}
+
+/* ---- files that are checked completely first ---- */
+
+static int read_consul(struct import *import)
+{
+    struct import_entry entry;
+    import->json.is_consul = true;
+    int code = open_entries(import);
+    while (!code && !(code = read_entry(import, &entry)))
+        code = import_document_add(&import->document, entry.line,
+                                   (struct bytes){entry.key.bytes, entry.key.length},
+                                   &(struct bytes){entry.value.bytes, entry.value.length});
+    return code < 0 ? code : import_json_check_end(&import->json, &import->error);
+}
+
+/* Only the server knows its limits, so it is offered the longest key and the longest value. That needs
+ * the permission to write, so a dry run asks only about a value beyond the default limit. */
+static int check_sizes(struct import *import)
+{
+    struct import_entry entry, longest[2] = {{0}};
+    for (size_t at = 0; import_document_next(&import->document, &at, &entry);) {
+        if (entry.key.length > longest[0].key.length)
+            longest[0] = entry;
+        if (entry.value.length > longest[1].value.length)
+            longest[1] = entry;
+    }
+    int code = 0;
+    for (unsigned i = 0; i < 2 && !code && longest[i].line; i++) {
+        struct error refusal = {""};
+        struct bytes value = {longest[i].value.bytes, longest[i].value.length};
+        code = place(import, &longest[i]);
+        if (code ||
+            (import->invocation->options->dry_run && value.length <= LIMIT_VALUE_BYTES_DEFAULT))
+            continue;
+        int exit_code =
+            batch_check_size(import->invocation, buffer_bytes(&import->key), value, &refusal);
+        if (exit_code)
+            return exit_code;
+        if (refusal.text[0])
+            code = import_document_fail(&import->document, longest[i].line, "%s", refusal.text);
+    }
+    return check_reading(import, code);
+}
+
+static int import_checked(struct import *import)
+{
+    struct import_document *document = &import->document;
+    import_parser *parse = import->format->parse;
+    struct import_entry entry;
+    document->error = &import->error;
+    int code = parse ? import_document_read(document, &import->file, parse,
+                                            parse == import_parse_properties)
+                     : read_consul(import);
+    int exit_code = check_reading(import, code ? code : import_document_check_duplicates(document));
+    if (!exit_code)
+        exit_code = check_sizes(import);
+    for (size_t at = 0; !exit_code && import_document_next(document, &at, &entry);) {
+        (void)place(import, &entry); /* the longest ones have passed */
+        exit_code = add(import, &entry);
+    }
+    return exit_code ? exit_code : finish_group(import);
+}
+
+/* ---- files that are written while they are read ---- */
+
+/* Without --format, the file does not begin like an export or like CSV. Only then does its name count. */
+static int import_unknown(struct import *import, const struct import_format *likely)
+{
+    const struct import_format *named = import_format_of_path(import->name);
+    FILE *file = import->file.file;
+    if (named && (import->csv.is_foreign || (import->json.is_foreign && !import->json.lists)) &&
+        !fseek(file, 0, SEEK_SET)) {
+        import->file = (struct text_file){.file = file};
+        import->format = named;
+        (void)text_file_begin(&import->file, NULL);
+        return import_checked(import);
+    }
+    likely = named ? named : likely;
+    if (import->is_csv ? !import->csv.is_foreign : import->json.lists || import->json.answer_bytes)
+        return check_reading(import, -EINVAL);
+    return FAIL(import->invocation, EXIT_CODE_FAILURE, "%s: %s; %s --format %s", import->name,
+                import->error.text,
+                likely && likely->parse ? "if this is a configuration file, add"
+                : likely                ? "if that line is missing, add"
+                                        : "for other files, add",
+                likely ? likely->name : IMPORT_FORMATS);
 }
 
 static int read_file(struct import *import)
 {
-    struct error error = {""};
     struct import_entry entry;
-    int exit_code = EXIT_CODE_OK, code = open_format(import, &error);
-    while (!code && !exit_code) {
-        code = import->is_csv ? import_csv_next(&import->csv, &entry, &error)
-                              : import_json_next(&import->json, &entry, &error);
-        if (!code)
-            code = check(&entry, &error);
-        if (!code)
-            exit_code = add(import, &entry);
-    }
-    if (!exit_code && ferror(import->file.file))
-        return FAIL(import->invocation, EXIT_CODE_FAILURE, "%s: %s", import->name, strerror(errno));
-    if (!exit_code && code < 0)
-        return FAIL(import->invocation, EXIT_CODE_FAILURE, "%s: %s", import->name, error.text);
+    int exit_code = EXIT_CODE_OK, code = text_file_begin_unless_etcd(&import->file, &import->error);
+    if (!code && import->format && !import->csv.may_lack_header)
+        return import_checked(import);
+    const struct import_format *likely = import_format_of_text(&import->file);
+    if (!code)
+        code = open_entries(import);
+    if (!code && (code = read_entry(import, &entry)) < 0 && !ferror(import->file.file))
+        return import_unknown(import, likely);
+    while (!code && !(code = place(import, &entry)) && !(exit_code = add(import, &entry)))
+        code = read_entry(import, &entry);
+    if (!exit_code)
+        exit_code = check_reading(import, code);
     return exit_code ? exit_code : finish_group(import);
 }
 
 /* ---- the result ---- */
+
+static void print_env_changes(const struct import *import)
+{
+    struct import_entry entry, first = {0};
+    uint64_t count = 0;
+    for (size_t at = 0; import_document_next(&import->document, &at, &entry);)
+        if (!env_variables_is_unchanged((struct bytes){entry.key.bytes, entry.key.length},
+                                        (struct bytes){entry.value.bytes, entry.value.length}) &&
+            !count++)
+            first = entry;
+    if (count)
+        WARN(import->invocation,
+             "env would change %" PRIu64 " of these variables, first %.*s in line %" PRIu64
+             ": it passes a name in upper case unless --allow names it, and a single line without "
+             "its line ending",
+             count, (int)first.key.length, (const char *)first.key.bytes, first.line);
+}
+
+static void print_doubts(const struct import *import)
+{
+    if (import->format && import->format->parse == import_parse_env)
+        print_env_changes(import);
+    if (import->document.is_latin1)
+        WARN(import->invocation, "%s is not UTF-8, so it was read as ISO-8859-1", import->name);
+    if (import->json.has_base64 && !import->json.has_plain)
+        WARN(import->invocation,
+             "the values look like base64, but were not decoded; if the file is "
+             "for consul kv import, import it with --format consul");
+    if (!import->format && !import->is_csv && !import->keys)
+        WARN(import->invocation,
+             "%s was read as an empty export; if it is a configuration file, add --format json",
+             import->name);
+}
 
 static void print_losses(const struct import *import)
 {
@@ -325,6 +477,7 @@ static int finish(const struct import *import)
     struct error error = {""};
     int exit_code = print_counts(import);
     print_losses(import);
+    print_doubts(import);
     if (exit_code || import->is_csv)
         return exit_code;
     if (import_json_check_end(&import->json, &error))
@@ -336,12 +489,42 @@ static int finish(const struct import *import)
     return EXIT_CODE_OK;
 }
 
+/* Releases up to 0.9 ignore --prefix in "import --prefix FILE", and such scripts must keep working. */
+static bool prefix_is_file(const struct invocation *invocation)
+{
+    const struct options *options = invocation->options;
+    struct stat status;
+    return options->prefix_is_operand && invocation->words_count == 1 && !options->file_format &&
+           (word_is(&options->key_prefix, "-") ||
+            (!stat(options->key_prefix.bytes, &status) && !S_ISDIR(status.st_mode)));
+}
+
 int command_import(const struct invocation *invocation)
 {
+    const struct options *options = invocation->options;
+    const char *format = options->file_format ? options->file_format : options->csv ? "csv" : "";
+    if (options->file_format && !import_format_named(format))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "--format: invalid value \"%.60s\": use " IMPORT_FORMATS, format);
+    if (options->csv && strcmp(format, "csv"))
+        return FAIL(invocation, EXIT_CODE_USAGE, "use either --csv or --format");
     struct import *import = memory_new_zeroed(1, sizeof(*import));
-    bool has_name = invocation->words_count > 1 && !session_is_dash(invocation, 1);
+    const struct word *prefix = &options->key_prefix;
+    const char *path = invocation->words_count > 1 && !session_is_dash(invocation, 1)
+                           ? invocation->words[1].bytes
+                           : NULL;
+    if (prefix_is_file(invocation)) {
+        WARN(invocation, "--prefix is ignored: %s is the file; for a prefix, write --prefix=%s",
+             prefix->bytes, prefix->bytes);
+        path = word_is(prefix, "-") ? NULL : prefix->bytes;
+    } else {
+        import->prefix = (struct bytes){(const uint8_t *)prefix->bytes, prefix->length};
+    }
+    bool has_name = path;
     import->invocation = invocation;
-    import->name = has_name ? invocation->words[1].bytes : "standard input";
+    import->format = import_format_named(format);
+    import->csv.may_lack_header = !strcmp(format, "csv");
+    import->name = has_name ? path : "standard input";
     import->file.file = has_name ? fopen(import->name, "re") : stdin;
     int exit_code = !import->file.file ? FAIL(invocation, EXIT_CODE_FAILURE, "%s: %s", import->name,
                                               strerror(errno))
@@ -359,6 +542,8 @@ int command_import(const struct invocation *invocation)
         (void)fclose(import->file.file);
     import_csv_close(&import->csv);
     import_json_close(&import->json);
+    import_document_free(&import->document);
+    buffer_free(&import->key);
     buffer_free(&import->bytes);
     free(import);
     return exit_code;

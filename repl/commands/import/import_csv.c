@@ -182,18 +182,16 @@ static int begin(struct import_csv *csv, struct error *error)
     int code = read_filled_row(csv, error);
     if (!code && is_named(field_of(csv, 0), "sep=")) /* Excel */
         code = read_filled_row(csv, error);
-    if (!code && has_third_column(csv) && (is_header(csv) || !csv->may_lack_header))
+    if (!code && has_third_column(csv) && is_header(csv))
         return fail(csv, error, "there are more than two columns: keep only \"key\" and \"value\"");
     if (!code && is_header(csv)) {
         csv->is_padded = csv->row_is_padded;
         csv->has_begun = true;
         return read_filled_row(csv, error);
     }
-    if (!csv->may_lack_header)
-        return fail(
-            csv, error,
-            "expected JSON, or CSV with the first line \"key,value\"; with --csv, this line "
-            "may be missing");
+    csv->is_foreign = !csv->may_lack_header;
+    if (csv->is_foreign)
+        return fail(csv, error, "expected JSON, or CSV with the first line \"key,value\"");
     if (!code && csv->is_ambiguous)
         return fail(csv, error,
                     "it is not clear which character separates the columns: put the line "

@@ -13,6 +13,7 @@ struct import_csv {
     bool has_escapes; /* as redis-cli --csv writes them */
     bool has_begun;   /* the header was read, or the first row without one */
     bool value_is_first;
+    bool is_foreign;    /* the file was refused because it has no header */
     char separator;     /* 0: unknown yet */
     bool is_ambiguous;  /* the first row has several possible separators */
     bool is_padded;     /* the header has a space beside its separator */

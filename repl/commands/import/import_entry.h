@@ -1,4 +1,5 @@
-/* The entries that `import` finds in a file: import_json.h and import_csv.h read its formats. */
+/* The entries that `import` finds in a file: import_json.h, import_csv.h and import_document.h read
+ * its formats. */
 #pragma once
 
 #include "common/json.h"

@@ -143,6 +143,7 @@ static const struct field {
 struct object {
     struct json_text texts[2]; /* KEY and VALUE */
     bool is_base64[2];
+    bool is_like_entry;     /* it has one of these two fields, of any type */
     unsigned has;           /* one bit for each meaning, if the field is not empty */
     unsigned writers;       /* enum writer */
     struct json_text other; /* the name of the first field that does not belong to an entry */
@@ -182,6 +183,7 @@ static const char *read_field(struct json_reader *reader, struct object *object)
         return not_json;
     const struct field *field = field_of(&name);
     if (field->meaning <= VALUE && json_peek(reader) != 'n') {
+        object->is_like_entry = true;
         if (json_peek(reader) != '"')
             return "the key and the value must be strings";
         if (object->has & 1u << field->meaning)
@@ -252,6 +254,18 @@ static void remember_key(struct import_json *json, const struct json_text *key)
     buffer_append(last, key->bytes, key->length);
 }
 
+/* Words such as "true" and "8080" are valid base64, too, but they have no padding and encode no text. */
+static void look_for_base64(struct import_json *json, const struct json_text *value)
+{
+    struct buffer copy = {0};
+    buffer_append(&copy, value->bytes, value->length);
+    if (!base64_decode(copy.bytes, copy.length, &copy.length))
+        json->has_plain = true;
+    else if (value->bytes[value->length - 1] == '=' || utf8_is_valid(copy.bytes, copy.length))
+        json->has_base64 = true;
+    buffer_free(&copy);
+}
+
 static int take_entry(struct import_json *json, const struct object *object,
                       struct import_entry *ret_entry, struct error *error)
 {
@@ -263,6 +277,8 @@ static int take_entry(struct import_json *json, const struct object *object,
                                        .value = object->texts[VALUE],
                                        .has_value = has_value || object->writers == CONSUL};
     json->is_selection = !object->writers && !json->lists;
+    if (!object->writers && json->lists && !object->is_base64[VALUE] && ret_entry->value.length)
+        look_for_base64(json, &ret_entry->value);
     remember_key(json, &ret_entry->key);
     count_losses(json, object);
     return 0;
@@ -271,11 +287,12 @@ static int take_entry(struct import_json *json, const struct object *object,
 int import_json_next(struct import_json *json, struct import_entry *ret_entry, struct error *error)
 {
     for (;;) {
-        struct object object = {.has = 0};
+        struct object object = {.writers = json->is_consul ? CONSUL : 0};
         int code = read_object(json, error);
         if (code)
             return code;
         const char *why = parse(json, &object);
+        json->is_foreign = !object.is_like_entry && !(object.has & 1u << END);
         if (why)
             return fail(json, error, why);
         if (object.has & 1u << KEY)

@@ -12,9 +12,10 @@ struct import_losses {
     char other[64];
 };
 
-/* Zero-initialised except for `file`. */
+/* Zero-initialised except for the first two. */
 struct import_json {
     struct text_file *file;
+    bool is_consul;      /* also the entries without a field of Consul */
     struct buffer text;  /* an answer of etcd without its entries, then the current object */
     size_t answer_bytes; /* the length of the former; 0: the object is not part of one */
     unsigned lists;      /* that are open around the object */
@@ -23,7 +24,10 @@ struct import_json {
     struct buffer last_key;
     bool more_follow;  /* the last end of a page says so, and the next page is not here */
     bool is_selection; /* the last entries are lines of an export without its end */
+    bool is_foreign;   /* the last object has no field of an entry or of the end of a page */
     struct import_losses losses;
+    /* Values in a list that were not decoded: one is typical of base64, and one cannot be base64. */
+    bool has_base64, has_plain;
 };
 
 int import_json_next(struct import_json *json, struct import_entry *ret_entry, struct error *error);

@@ -28,6 +28,12 @@ SAMPLES = {
         b'\3{"ID":"node2","RaftAddr":"127.0.0.1:7002"}',
         b"\x043;a=b\r\nabc\r\n0\r\nName: value\r\n\r\n",
     ],
+    "import": [
+        b'{"a": {"b": [1.10, null, "\\ud83d\\ude00"]}, "c": {}}',
+        b"a: &a {x: !!str 1}\nb:\n  <<: [*a]\n  c: |\n    text\n---\n",
+        b"export A='x' # c\nB=\"${A}\\n\"\nC=y\n",
+        b"! c\na\\ b = \\u00e9\\\n  x\nc:\xe9\n",
+    ],
     "etcd": [bytes([first]) + message for first in range(256) for message in ETCD_MESSAGES],
 }
 

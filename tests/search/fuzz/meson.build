@@ -13,6 +13,7 @@ fuzz_targets = [
   ['http', httpd_dep, [], [], [], '100000'],
   ['http2', http2_dep, [], [], [], '4000'],
   ['etcd', etcd_codec_dep, [], [], [], '200000'],
+  ['import', repl_dep, [], [], [], '3000'],
   ['operations', storaged_dep, [], [], [], '600'],
   ['snapshot', storaged_dep, [], [], [], '2000'],
   ['log', raftd_dep, ['../crash/log_mutant.c'], [crash_log_lib], [], '3000'],

@@ -14,6 +14,7 @@ foreach name, document : {
   'configuration': 'deploy/docs/configuration.md',
   'damage': 'deploy/docs/damage.md',
   'etcd': 'deploy/docs/etcd.md',
+  'import': 'deploy/docs/import.md',
   'install': 'deploy/docs/install.md',
   'limits': 'deploy/docs/limits.md',
   'monitoring': 'deploy/docs/monitoring.md',

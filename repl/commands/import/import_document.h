@@ -1,0 +1,45 @@
+/* The entries of a configuration file. Unlike an export, such a file is read completely before its
+ * first key is written, so that a mistake in it changes nothing.
+ *
+ * The functions return 0, or -EINVAL with the line and the reason in `error`. */
+#pragma once
+
+#include "common/buffer.h"
+#include "repl/commands/import/import_entry.h"
+
+/* Zero-initialised except for `error`. */
+struct import_document {
+    struct error *error;
+    struct buffer path;  /* the names of the open folders, each followed by a slash */
+    struct buffer names; /* struct name, in the order in which they were added */
+    struct buffer bytes; /* their keys and values */
+    size_t size;         /* counts towards REPL_IMPORT_DOCUMENT_BYTES_MAX */
+    bool is_latin1;
+};
+
+/* A parser adds the entries of a text, which is valid UTF-8, has only LF as its line ending, and
+ * ends at its first NUL. The parser may change the text. */
+typedef int import_parser(struct import_document *document, char *text);
+import_parser import_parse_json, import_parse_yaml, import_parse_env, import_parse_properties;
+
+/* Parses the rest of the file. With `may_be_latin1`, a text that is not UTF-8 is ISO-8859-1. */
+int import_document_read(struct import_document *document, struct text_file *file,
+                         import_parser *parse, bool may_be_latin1);
+
+/* Adds a value to the open folder. If `value` is NULL, the name opens a folder instead, which lasts
+ * until the caller restores the length of `path`. */
+int import_document_add(struct import_document *document, uint64_t line, struct bytes name,
+                        const struct bytes *value);
+/* Counts a name of so many bytes towards the limit. */
+int import_document_count(struct import_document *document, uint64_t line, size_t bytes);
+int import_document_fail(const struct import_document *document, uint64_t line, const char *format,
+                         ...) __attribute__((format(printf, 3, 4)));
+int import_document_check_duplicates(const struct import_document *document);
+
+/* Gets the entry at *at, which begins at 0, and advances. False after the last entry. */
+bool import_document_next(const struct import_document *document, size_t *at,
+                          struct import_entry *ret_entry);
+void import_document_free(struct import_document *document);
+
+/* The number of line endings in these bytes. */
+uint64_t import_count_lines(const void *bytes, size_t length);

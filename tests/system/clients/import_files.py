@@ -1,0 +1,308 @@
+#!/usr/bin/python3
+"""conure-repl import with configuration files: JSON, YAML, .env and Java properties.
+
+usage: import_files.py BUILD [CLASS[.TEST] ...]
+
+CONURE_FILES is the number of random files that are compared with an established parser of each format.
+"""
+import base64
+import io
+import json
+import os
+import random
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+import dotenv
+import javaproperties
+import yaml
+
+from support.lib.node import STABLE_LEADER, Node
+from support.lib.testing import run_tests
+
+BUILD = Path(sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)).resolve()
+# More keys than one transaction has.
+MANY = {"env": "".join(f"K{i}=v\n" for i in range(600)), "yaml": "".join(f"K{i}: v\n" for i in range(600))}
+
+# The format, the file, and its keys. Each one is also imported with a byte order mark and CRLF.
+ACCEPTED = [
+    ("json",
+     '{"a": {"no": false, "v": 1.10, "big": 12345678901234567890e+1,\n'
+     '"n": null, "é": "\\ud83d\\ude00\\n\\u0000"}, "e": ""}',
+     {"a/no": "false", "a/v": "1.10", "a/big": "12345678901234567890e+1", "a/n": "null", "a/é": "😀\n\0", "e": ""}),
+    ("json", '{"l": [1, [2], {"a": 3}], "none": [], "nothing": {}, "key": "k"}',
+     {"l/0": "1", "l/1/0": "2", "l/2/a": "3", "key": "k"}),
+    ("yaml", "  a: no # c\n  v: 1.10\n  z: 007\n  e:\n  n: ~\n  é: 'it''s'\n  t: !!str 5\n  l: [x, y: \"\\t\"]\n",
+     {"a": "no", "v": "1.10", "z": "007", "e": "", "n": "~", "é": "it's", "t": "5", "l/0": "x", "l/1/y": "\t"}),
+    ("yaml", "---\na: |\n  x\n  y\nb: >-\n  x\n  y\n---\n", {"a": "x\ny\n", "b": "x y"}),
+    ("yaml", "a: &a {x: 1, d: {p: 1}}\nb: &b {<<: *a, x: 2, y: 2}\nc: {d: {q: 3}, <<: [*b, *a], '<<': 4}\n",
+     {"a/x": "1", "a/d/p": "1", "b/x": "2", "b/y": "2", "b/d/p": "1", "c/x": "2", "c/y": "2", "c/d/q": "3",
+      "c/<<": "4"}),
+    ("env", "# c\n\nHOSTS=a,b\n export B = é x # c\nE=\nF= # c\nC=#fff\nP=C:\\new\\\nQ=a'b\"$\nEXPORTS=1",
+     {"HOSTS": "a,b", "B": "é x", "E": "", "F": "", "C": "#fff", "P": "C:\\new\\", "Q": "a'b\"$", "EXPORTS": "1"}),
+    ("env", "A='$x\\n #\nb' # c\nB=\"\\\"\\t\\\\\\$x\\d\\n\ny\"\nC=1\nD=${C}.${C}\nE=\"${D} \"\n",
+     {"A": "$x\\n #\nb", "B": "\"\t\\$x\\d\n\ny", "C": "1", "D": "1.1", "E": "1.1 "}),
+    ("properties",
+     "# c\\\n! c\na.b = é \nc:\\u00e9\\ud83d\\ude00\nd  x, \\\n   #y\ne\nf\\ \\:=\\ \\t\\q\\\\\ng==${a} # x\\",
+     {"a.b": "é ", "c": "é😀", "d": "x, #y", "e": "", "f :": " \tq\\", "g": "=${a} # x"}),
+    ("consul", '[{"key": "a", "value": "w6k="},\n{"key": "e", "value": ""}, {"key": "f/"}]',
+     {"a": "é", "e": "", "f/": ""}),
+    ("csv", "a,1\n", {"a": "1"}),
+]
+# The format, the file, and a part of the error.
+REFUSED = [
+    ("json", '{"a": "\\n\\n",\n"a": 1}', 'line 2: the key of line 1 occurs again: "a"'),
+    ("json", '{"a": {"x": 1},\n"a": {"y": 1}}', "line 2: the key of line 1"),
+    ("json", '{"a": 1,\n}', "line 2: invalid JSON: expected a name"),
+    ("json", '{"a": [1,\n]}', "line 2: invalid JSON: expected a value"),
+    ("json", '{"a": 007}', "line 1: invalid JSON: expected a comma"),
+    ("json", '{"a": "\\ud83d"}', "line 1: invalid JSON: expected a string"),
+    ("json", '{"a": 1}\n{"b": 1}', "line 2: expected one JSON object"),
+    ("json", '[{"key": "a", "value": "1"}]', "an export needs no --format"),
+    ("json", '{"": 1}', "line 1: the key is empty"),
+    ("json", '{"a":' + "[" * 100_000, "line 1: the key is too long"),
+    ("yaml", "a/b: 1\na:\n  b: 1\n", 'line 3: the key of line 1 occurs again: "a/b"'),
+    ("yaml", "a: 1\n'a': {b: 1}\n", "line 2: the key of line 1"),
+    ("yaml", "a: 1\n---\nb: 1\n", "line 2: a second document"),
+    ("yaml", "a: 1\nb: !vault x\n", "line 2: the tag !vault"),
+    ("yaml", "a: !!binary eA==\n", "line 1: the tag"),
+    ("yaml", "a: {{ x }}\n", "line 1: a name must be a scalar"),
+    ("yaml", "A=1\n", "line 1: expected a mapping"),
+    ("yaml", "a:\n  <<: 1\n", "line 2: expected a mapping"),
+    ("yaml", "<<: {a: 1}\n<<: {b: 1}\n", "line 2: << occurs again"),
+    ("yaml", "a: 1\n\tb: 2\n", "line 2: invalid YAML"),
+    ("yaml", "a: 1\nb: \x01\n", "line 2: invalid YAML"),
+    ("yaml", "a: 1\nb: *c\n", "line 2: invalid YAML: found undefined alias"),
+    ("yaml", "a: &a [*a]\n", "line 1: the key is too long"),
+    ("yaml", "a: &a {<<: *a}\n", "line 1: << is nested more than 64 times"),
+    ("yaml", "a0: &a0 []\n" + "".join(f"a{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(50)), "exceed 64 MiB"),
+    ("yaml", "a0: &a0 {}\n" + "".join(f"a{i + 1}: &a{i + 1} {{<<: [*a{i}, *a{i}]}}\n" for i in range(50)),
+     "exceed 64 MiB"),
+    ("yaml", MANY["yaml"] + "z: " + "x" * (1 << 20) + "x", "line 601: "),
+    ("env", MANY["env"] + "K0=v\n", "line 601: the key of line 1"),
+    ("env", MANY["env"] + "K" * 1025 + "=v\n", "line 601: the key is too long"),
+    ("env", "A=x\n" + "".join(f"A{'_' * (i + 1)}=${{A{'_' * i}}}${{A{'_' * i}}}\n" for i in range(50)),
+     "line 26: the value is too long"),
+    ("env", "#" * (64 << 20) + "\n", "line 1: the file exceeds 64 MiB"),
+    ("env", "A='1\n2'\nB\n", "line 3: expected NAME=VALUE"),
+    ("env", "A=1\nB=\"x\nC=1\n", "line 2: the file ends before the closing quote"),
+    ("env", "A='it\\'s'\n", "line 1: only a comment may follow"),
+    ("env", 'A="x\\\ny"\n', "line 1: \\ at the end of a line"),
+    ("env", " \r\n", "there is nothing in it"),
+    ("env", "A=`id`\n", "line 1: ` is ambiguous"),
+    *(("env", f"A=1\nB={value}\n", "line 2: $ is ambiguous")
+      for value in ("pa$A", "${HOME}", '"${A:-1}"', "$(id)", "$$", "${A")),
+    ("env", b"A=1\nB=\xe9\n", "line 2: this is not UTF-8"),
+    ("env", "A=1\n".encode("utf-16"), "UTF-16"),
+    ("properties", "a=1\nb=\0\n", "line 2: there is a NUL byte"),
+    ("properties", "a=\\\n  1\n\\u0061 2\n", "line 3: the key of line 1"),
+    ("properties", "a=C:\\users\n", "line 1: \\u needs"),
+    ("properties", "a=\\ud83dx\n", "line 1: \\u needs"),
+    ("properties", "=1\n", "line 1: the key is empty"),
+    ("consul", json.dumps([{"key": f"k{i}", "value": "MQ=="} for i in range(600)] + [{"key": "z", "value": "1"}]),
+     "not valid base64"),
+]
+
+
+class Case(unittest.TestCase):
+    flags = []
+
+    @classmethod
+    def setUpClass(cls):
+        cls.node = cls.enterClassContext(Node(BUILD, *STABLE_LEADER, *cls.flags, has_etcd=False))
+
+    def shell(self, *words, text=""):
+        """Returns the exit code, the output and the errors."""
+        done = subprocess.run([BUILD / "conure-repl", "--server", self.node.url, "--timeout", "60s", *words],
+                              cwd=self.node.folder,
+                              input=text.encode() if isinstance(text, str) else text, capture_output=True,
+                              env={"PATH": os.defpath})
+        return done.returncode, done.stdout.decode(), done.stderr.decode()
+
+    def take_keys(self):
+        """Returns all keys with their values, and deletes them."""
+        entries = [json.loads(line) for line in self.node.ask("GET", "/kv?prefix=").split("\n")[:-2]]
+        if entries:
+            self.node.ask("POST", "/txn",
+                          json.dumps({"then": [{"delete": {"key": entry["key"]}} for entry in entries]}))
+        return {entry["key"]: entry["value"] for entry in entries}
+
+    def check(self, words, keys, text="", message="", code=0):
+        """Without a message, the command must print no error and no warning."""
+        result, _, errors = self.shell("import", *words, text=text)
+        self.assertEqual((result, self.take_keys()), (code, keys), f"{words} {text[:2000]!r}: {errors}")
+        self.assertTrue(message in errors if message else not errors, f"{words} {text[:200]!r}: {errors}")
+
+    def write(self, name, text):
+        Path(self.node.folder, name).write_text(text)
+        return name
+
+
+class Formats(Case):
+    flags = ["--key-bytes-max=100"]
+
+    def test_accepted_files(self):
+        for name, text, keys in ACCEPTED:
+            self.check(["--format", name], keys, text)
+            self.check(["--format", name, "--prefix", "p"], {"p/" + key: keys[key] for key in keys},
+                       "\ufeff" + text.replace("\n", "\r\n"))
+
+    def test_refused_files_write_nothing(self):
+        self.node.expect_limits("request_size")
+        for name, text, message in REFUSED:
+            self.check(["--format", name], {}, text, message, 1)
+
+    def test_the_prefix_counts_towards_the_limit(self):
+        self.node.expect_limits("request_size")
+        self.check(["--format=env", "--prefix=p/"], {"p/" + "K" * 98: "v"}, "K" * 98 + "=v\n")
+        self.check(["--format=env", "--prefix=p/"], {}, MANY["env"] + "K" * 99 + "=v\n", "line 601: ", 1)
+        self.check(["--format=env", "--prefix=p/"], {}, MANY["env"] + "K" * 1023 + "=v\n",
+                   "line 601: the key is too long", 1)
+
+    def test_properties_in_latin1(self):
+        self.check(["--format", "properties"], {"é": "ü"}, b"\xe9=\xfc\n", "read as ISO-8859-1")
+
+    def test_dry_run_and_if_absent(self):
+        for name, text in (("json", '{"A":1,"B":2,"C":3}'), ("yaml", "{A: 1, B: 2, C: 3}"), ("env", "A=1\nB=2\nC=3"),
+                           ("properties", "A 1\nB 2\nC 3")):
+            self.node.put("p/A", "1")
+            self.node.put("p/B", "old")
+            words = ["--format", name, "--prefix", "p/", "--json"]
+            self.assertEqual(self.shell("import", *words, "--dry-run", text=text),
+                             (0, '{"new":1,"changed":1,"unchanged":1}\n', ""))
+            self.check([*words, "--if-absent"], {"p/A": "1", "p/B": "old", "p/C": "3"}, text)
+        self.node.expect_limits("request_size")
+        self.check(["--format=env", "--dry-run"], {}, "A=1\nB=" + "x" * (2 << 20), "line 2: ", 1)
+
+    def test_a_name_counts_only_if_the_content_has_no_other_meaning(self):
+        for name, text in ((".env", "A=a,b"), (".env.local", "A=a,b"), ("x.env", 'A="a,b"'), ("x.properties", "A a,b"),
+                           ("x.YML", "\ufeff  A: a,b"), (".env.json", '{"A": "a,b"}'), ("x.env", 'key,value\nA,"a,b"'),
+                           ("x.json", '{"key": "A", "value": "a,b"}\n{"count": 1}\n')):
+            self.check([self.write(name, text)], {"A": "a,b"})
+        self.check([self.write("x.env", "A=a,b"), "--csv"], {"A=a": "b"})
+        self.check([self.write("x.json", '{"count": 1, "a": 2}')], {}, message="add --format json")
+        self.check([self.write("x.json", '{"key": "a", "revision": 2}')], {}, message="add --format json", code=1)
+        self.check([self.write("x.json", '{"value": 2, "key": "a"}')], {}, message="add --format json", code=1)
+        self.check([self.write("x.json", '{"a": 1,\n"b": NaN}')], {}, message="line 2: invalid JSON", code=1)
+        self.check([self.write("x.json", '[{"a": 2}]')], {}, message="the key is missing", code=1)
+
+    def test_the_error_names_the_format(self):
+        for name, text in (("env", "# c\n\nHOSTS=a,b,c\n"), ("env", 'export A="x"'), ("properties", "a.b = c,d"),
+                           ("yaml", "a: b, c"),
+                           ("yaml", "---\n"), ("json", '{\n"a": 1}'), ("csv", "a,b=c"),
+                           ("json, yaml, env, properties, consul or csv", "?")):
+            self.check([], {}, text, f"add --format {name}\n", 1)
+        self.check(["--format", "toml"], {}, "a = 1", 'invalid value "toml": use json,', 2)
+        self.check(["--format", "env", "--csv"], {}, "A=a,b", "either", 2)
+
+    def test_base64_without_flags(self):
+        def entries(*values):
+            return json.dumps([{"key": str(i), "value": value} for i, value in enumerate(values)])
+        encoded = base64.b64encode(b"Good morning").decode()
+        self.check([], {"0": encoded, "1": ""}, entries(encoded, ""), "--format consul")
+        self.check([], {"0": encoded, "1": "a b"}, entries(encoded, "a b"))
+        self.check([], {"0": "true", "1": "8080"}, entries("true", "8080"))
+
+    def test_each_way_to_write_a_prefix(self):
+        text = "key,value\na,1\n"
+        file = self.write("keys", text)
+        Path(self.node.folder, "app").mkdir()
+        for words in (["--prefix", "app/", file], [file, "--prefix", "app"], ["--prefix=app/", file],
+                      ["--prefix", "app"], ["-", "--prefix", "app/"]):
+            self.check(words, {"app/a": "1"}, text)
+        self.check(["--prefix", ""], {"a": "1"}, text)
+        self.check(["--prefix=keys"], {"keys/a": "1"}, text)
+        self.check(["--prefix", "keys", "--format", "csv"], {"keys/a": "1"}, text)
+        self.assertEqual(self.shell("--prefix=app", "import", file)[0], 0)
+        self.assertEqual(self.shell(text="import --prefix 'a b' keys\nimport keys\n")[0], 0)
+        self.assertEqual(self.shell("delete", "--prefix=a", "a")[::2], (2, "conure-repl: --prefix: takes no value\n"))
+        self.assertEqual(self.take_keys(), {"app/a": "1", "a b/a": "1", "a": "1"})
+
+    def test_prefix_without_a_value_is_still_ignored(self):
+        text = "key,value\na,1\n"
+        file = self.write("keys", text)
+        for words in ["--prefix", file], [file, "--prefix"], ["--prefix", "--if-absent", file], ["--prefix", "-"]:
+            self.check(words, {"a": "1"}, text, "warning: --prefix is ignored")
+
+    def test_variables_come_back_through_env(self):
+        def variables(*options):
+            code, output, errors = self.shell("env", "app", *options, "--", "env", "-0")
+            self.assertEqual((code, errors), (0, ""))
+            self.take_keys()
+            return dict(line.split("=", 1) for line in output.split("\0")[:-1] if not line.startswith("PATH="))
+        for text, keys in ((text, keys) for name, text, keys in ACCEPTED if name == "env"):
+            self.assertEqual(self.shell("import", "--format=env", "--prefix", "app", text=text)[::2], (0, ""))
+            self.assertEqual(variables(), keys)
+        errors = self.shell("import", "--format=env", "--prefix", "app", text='A=1\nTF_VAR_x=1\nb=2\nC="3\\n"')[2]
+        self.assertIn("env would change 3 of these variables, first TF_VAR_x in line 2", errors)
+        self.assertEqual(variables("--allow", "TF_VAR_x"), {"A": "1", "TF_VAR_x": "1", "B": "2", "C": "3"})
+
+
+def flatten(tree, path=""):
+    if not isinstance(tree, (dict, list)):
+        return {path[:-1]: tree if isinstance(tree, str) else json.dumps(tree)}
+    members = tree.items() if isinstance(tree, dict) else enumerate(tree)
+    return {key: value for name, member in members for key, value in flatten(member, f"{path}{name}/").items()}
+
+
+class Parsers(Case):
+    PIECES = [*"ab \t\n\\\"'#=:,!-[{&*é😀", "no", "007", "1.10", "null", "\\n", "\\u00e9", "\\\n"]
+
+    def setUp(self):
+        seed = int(os.environ.get("CONURE_SEED", "1"))
+        print(f"CONURE_SEED={seed}")
+        self.random = random.Random(seed)
+        self.files = range(int(os.environ.get("CONURE_FILES", "15")))
+
+    def text(self, without=""):
+        return "".join(self.random.choices([piece for piece in self.PIECES if not set(piece) & set(without)],
+                                           k=self.random.randrange(7)))
+
+    def tree(self, depth=0):
+        members = [self.tree(depth + 1) if depth < 3 and self.random.random() < 0.3 else
+                   self.random.choice([self.text(), self.text(), self.random.choice([None, True, -7, 1e100])])
+                   for _ in range(self.random.randrange(6))]
+        members += members[:1]  # YAML gets an alias
+        if depth and self.random.random() < 0.4:
+            return members
+        return {f"{self.text()}{i}": member for i, member in enumerate(members)}
+
+    def test_json(self):
+        for _ in self.files:
+            text = json.dumps(self.tree(), ensure_ascii=self.random.random() < 0.5,
+                              indent=self.random.choice([None, 2, "\t"]))
+            self.check(["--format=json"], flatten(json.loads(text, parse_int=str, parse_float=str)), text)
+
+    def test_yaml(self):
+        for _ in self.files:
+            text = yaml.dump(self.tree(), allow_unicode=self.random.random() < 0.5, width=self.random.choice([10, 80]),
+                             default_flow_style=self.random.choice([None, True, False]),
+                             default_style=self.random.choice([None, *"'\"|>"]))
+            self.check(["--format=yaml"], flatten(yaml.load(text, yaml.BaseLoader)), text)
+
+    def test_env(self):
+        """Leaves out the backslashes about which the parsers disagree."""
+        values = [lambda: "x" + self.text("\n"), lambda: "'" + self.text("'\\") + "x'",
+                  lambda: '"${K}' + self.text('"\\') + '\\t\\"\\\\x"']
+        pick = self.random.choice
+        for _ in self.files:
+            text = "K=k\n" + "".join(f"{pick(['', ' ', 'export '])}K{i}{pick(['=', ' = '])}"
+                                     f"{pick(values)()}{pick(['', ' ', ' # c'])}\n"
+                                     for i in range(20))
+            self.check(["--format=env"], dotenv.dotenv_values(stream=io.StringIO(text)), text)
+
+    def test_properties(self):
+        for _ in self.files:
+            text = "".join(f"{self.random.choice(['', ' ', '#', '!'])}k{i}.{self.text()}"
+                           f"{self.random.choice('=: ')}{self.text()}\n"
+                           for i in range(4))
+            pairs = javaproperties.loads(text, object_pairs_hook=list)
+            is_valid = len(dict(pairs)) == len(pairs) and "" not in dict(pairs)
+            self.check(["--format=properties"], dict(pairs) if is_valid else {}, text, "" if is_valid else "the key ",
+                       int(not is_valid))
+
+
+if __name__ == "__main__":
+    run_tests(argv=sys.argv[:1] + sys.argv[2:])
