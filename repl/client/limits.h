@@ -72,7 +72,8 @@
 /* A client that was stopped while it waits asks for the lock a last time, and waits only so long. The
  * node normally answers in a fraction of it. */
 #define REPL_LEAVE_WAIT_MS 100u
-/* If no node answers in this time, the client ends anyway, and its lease expires. */
+/* If no node answers in this time, the client ends anyway, and its lease expires. The same applies to
+ * the release of a lock after a signal. The guardian's own attempt to release it also ends then. */
 #define REPL_LEAVE_MS_MAX 2000u
 
 /* A watch asks for a heartbeat every two seconds. If the server agrees, the watch connects again after

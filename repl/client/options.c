@@ -200,6 +200,12 @@ static const struct option_row table[] = {
      "how long to wait for a lock that is held (default: do not "
      "wait)",
      set_wait},
+    {"--hold", NULL, "DURATION",
+     "keep the lock for at least this long after acquiring it, even if the program ends sooner",
+     SET(hold)},
+    {"--conflict-exit-code", NULL, "N",
+     "if another client holds the lock, print nothing and exit with N instead of 1",
+     SET(conflict_exit_code)},
     {"--json", NULL, NULL, "print results as JSON, one line each", SET(json)},
     {"--raw", NULL, NULL, "print values unchanged and without a newline", .format = FORMAT_RAW},
     {"--hex", NULL, NULL, "print values in hexadecimal", .format = FORMAT_HEX},

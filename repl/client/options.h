@@ -22,8 +22,9 @@ struct options {
     struct exchange_tls tls;
     uint64_t timeout_ms; /* 0: the default of each command */
     enum display_format format;
-    uint64_t wait_ms;          /* lock */
-    bool stale;                /* get, scan, log: read the state of any node */
+    uint64_t wait_ms;                      /* lock */
+    const char *hold, *conflict_exit_code; /* lock; NULL: not given */
+    bool stale;                            /* get, scan, log: read the state of any node */
     const char *at;            /* a revision or a time (common/config/moment.h); NULL: not given */
     const char *since, *depth; /* du: a moment, and as in the HTTP API; NULL: not given */
     bool keys_only;            /* scan: without values */

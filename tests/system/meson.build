@@ -226,6 +226,15 @@ test('usage', usage, suite: 'integration', timeout: 300, depends: binaries,
 test('usage_ten_million', usage, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), 'TenMillion'])
 
+lock_states = find_program('clients/lock_states.py')
+foreach name, cases : {'lock_states': ['OneEvent'], 'lock_options': ['Options', 'Leftovers']}
+  test(name, lock_states, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), cases])
+endforeach
+test('lock_states_nightly', lock_states, suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), 'TwoEvents', 'Slow'])
+test('lock_options_with_previous', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
+  depends: binaries, args: [meson.project_build_root(), lock_states.full_path(), meson.project_build_root(), 'Options'])
+
 test('shell', find_program('clients/shell.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: meson.project_build_root())
 test('shell_connections', find_program('clients/shell_connections.py'), suite: 'integration', timeout: 600,

@@ -21,7 +21,10 @@
  *   the guardian hangs    the kernel kills it before the lock can belong to another client: it has a
  *                         timer that sends it SIGKILL, also while it is stopped, or when a suspended
  *                         machine continues. Its death kills the program (PR_SET_PDEATHSIG)
- *   it was killed         the front sends SIGKILL to all others */
+ *   it was killed         the front sends SIGKILL to all others
+ *
+ * The guardian tries only once to release the lock, because it blocks all signals. The front retries
+ * (lock.c), unless it was killed. */
 #include "repl/commands/locks/guard.h"
 
 #include "common/clock.h"
@@ -50,6 +53,7 @@ struct report {
     atomic_int stop_signal;  /* 0 while the program runs */
     atomic_bool is_complete; /* `result` is set */
     struct guard_result result;
+    struct held_lock lock; /* the front reads it when the guardian has ended */
 };
 
 struct guardian {
@@ -66,15 +70,17 @@ struct guardian {
 
 /* ---- the program ---- */
 
-static void run_program(const struct held_lock *lock, char *const *arguments, const sigset_t *mask)
+static void run_program(struct held_lock *lock, char *const *arguments, const sigset_t *mask)
 {
     char fence[32];
     snprintf(fence, sizeof(fence), "%llu", lock->fence);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)signal(SIGPIPE, SIG_DFL);
     (void)setenv("CONURE_FENCE", fence, 1);
+    (void)interrupt_release();
     (void)sigprocmask(SIG_SETMASK, mask, NULL);
     (void)execvp(arguments[0], arguments);
+    lock->kept_until_ms = 0; /* another machine may be able to run it */
     fprintf(stderr, "conure-repl: cannot run %s: %s\n", arguments[0], strerror(errno));
     _exit(errno == ENOENT ? 127 : 126);
 }
@@ -117,34 +123,52 @@ static uint64_t least(uint64_t a, uint64_t b)
 /* The kernel kills the guardian a moment after it should have killed the others itself. */
 static void set_timer(const struct guardian *guardian)
 {
-    uint64_t at_ms = guardian->lock->renewed_ms + guardian->lock->ttl_ms * 19 / 20;
+    uint64_t at_ms = guardian->lock->expires_ms - guardian->lock->ttl_ms / 20;
     struct itimerspec when = {
         .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000}};
     (void)timer_settime(guardian->timer, TIMER_ABSTIME, &when, NULL);
 }
 
+static volatile sig_atomic_t awaited; /* the pid of the program */
+
+/* The end of the program cancels a renewal, which a silent server would prolong. */
+static void on_child(int signal_number)
+{
+    int saved = errno;
+    siginfo_t info = {0};
+    (void)signal_number;
+    if (awaited && !waitid(P_PID, (id_t)awaited, &info, WEXITED | WNOWAIT | WNOHANG) && info.si_pid)
+        interrupt_requested = 1;
+    errno = saved;
+}
+
 static void renew(struct guardian *guardian, uint64_t timeout_ms)
 {
     struct held_lock *lock = guardian->lock;
-    if (held_lock_renew(lock, timeout_ms))
-        set_timer(guardian);
+    uint64_t next_ms = clock_boot_ms() + least(lock->ttl_ms / 3, REPL_RENEW_MS_MAX);
+    sigset_t others = guardian->signals;
+    sigdelset(&others, SIGCHLD);
+    awaited = guardian->program;
+    (void)sigprocmask(SIG_SETMASK, &others, NULL);
+    bool is_renewed = held_lock_renew(lock, timeout_ms);
+    (void)sigprocmask(SIG_SETMASK, &guardian->signals, NULL);
+    interrupt_requested = 0;
     uint64_t now_ms = clock_boot_ms();
-    guardian->ask_ms = lock->renewed_ms + least(lock->ttl_ms / 3, REPL_RENEW_MS_MAX);
-    if (guardian->ask_ms <= now_ms)
-        guardian->ask_ms = now_ms + REPL_RETRY_MS;
+    set_timer(guardian);
+    guardian->ask_ms = is_renewed && next_ms > now_ms ? next_ms : now_ms + REPL_RETRY_MS;
 }
 
 /* The lock belongs to this client at least until then: the time to live began when a node received the
  * renewal. The rest is for ending the program. */
 static uint64_t valid_until_ms(const struct held_lock *lock)
 {
-    return lock->renewed_ms + lock->ttl_ms * 9 / 10;
+    return lock->expires_ms - lock->ttl_ms / 10;
 }
 
 /* Until then, the lock can be renewed without the program noticing anything. */
 static uint64_t late_ms(const struct held_lock *lock)
 {
-    return lock->renewed_ms + lock->ttl_ms * 2 / 3;
+    return lock->expires_ms - lock->ttl_ms / 3;
 }
 
 /* If the program has ended by itself before, its result counts. */
@@ -158,7 +182,7 @@ static void lose(struct guardian *guardian)
 
 static bool must_kill(struct guardian *guardian, uint64_t now_ms)
 {
-    if (guardian->lock->has_ended || now_ms >= valid_until_ms(guardian->lock)) {
+    if (!guardian->lock->lease || now_ms >= valid_until_ms(guardian->lock)) {
         lose(guardian);
         return true;
     }
@@ -228,26 +252,31 @@ static void be_guardian(struct guardian *guardian, char *const *arguments, const
     (void)prctl(PR_SET_NAME, "conure-lock"); /* `killall conure-repl` must not end both */
     (void)prctl(PR_SET_PDEATHSIG, SIGCHLD);  /* wakes it */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    lock->kept_until_ms = clock_boot_ms() + lock->hold_ms;
     guardian->program = fork();
     if (!guardian->program)
         run_program(lock, arguments, mask);
     atomic_store(&guardian->report->program, guardian->program);
-    (void)setsid(); /* the program stays in the session of the front */
-    interrupt_requested = 0;
+    (void)signal(SIGCHLD, on_child);
+    (void)setsid();                        /* the program stays in the session of the front */
     child_disconnect(invocation->session); /* the connections of the front cannot be shared */
     if (guardian->program < 0 || timer_create(CLOCK_BOOTTIME, &event, &guardian->timer)) {
         (void)FAIL(invocation, EXIT_CODE_FAILURE, "cannot run the command: %s", strerror(errno));
         if (guardian->program > 0)
             kill_all(guardian);
         guardian->result.status = W_EXITCODE(126, 0);
+        lock->kept_until_ms = 0;
     } else {
         set_timer(guardian);
         watch(guardian);
+        if (getppid() != guardian->front)
+            (void)timer_delete(guardian->timer);
     }
     guardian->report->result = guardian->result;
     atomic_store(&guardian->report->is_complete, true);
-    if (!lock->has_ended && clock_boot_ms() < late_ms(lock))
-        held_lock_release(lock);
+    held_lock_try_release(lock, REPL_LEAVE_MS_MAX);
+    if (getppid() != guardian->front)
+        held_lock_release(lock, false);
     _exit(0);
 }
 
@@ -272,12 +301,20 @@ static void stop_like_program(const struct report *report, int stop_signal)
     }
 }
 
+/* Many services reload on SIGHUP. */
+static bool asks_to_end(int signal_number, bool may_reload)
+{
+    return signal_number == SIGINT || signal_number == SIGQUIT || signal_number == SIGTERM ||
+           (signal_number == SIGHUP && !may_reload);
+}
+
 /* Returns when the guardian has ended. Signals of the terminal reach the program without the front,
  * except when the connection to the terminal ends: only the first process of a session notices
- * that. */
-static void relay(const struct report *report, pid_t guardian, const sigset_t *signals)
+ * that. The result is the last signal that has asked to end, or 0. */
+static int relay(const struct report *report, pid_t guardian, const sigset_t *signals)
 {
     bool is_first = getsid(0) == getpid();
+    int ending = 0;
     siginfo_t info;
     while (waitpid(guardian, NULL, WNOHANG) == 0) {
         int signal_number = sigwaitinfo(signals, &info);
@@ -286,12 +323,15 @@ static void relay(const struct report *report, pid_t guardian, const sigset_t *s
         bool is_sent = info.si_code <= 0; /* by a process, not by the kernel */
         pid_t program = atomic_load(&report->program);
         int stop_signal = atomic_load(&report->stop_signal);
+        if (asks_to_end(signal_number, is_sent && program > 0))
+            ending = signal_number;
         /* SIGTSTP of the guardian may have been merged with that of the terminal. */
         if (signal_number == SIGTSTP && stop_signal)
             stop_like_program(report, stop_signal);
         else if (is_sent ? info.si_pid != guardian : signal_number == SIGHUP && is_first)
             (void)kill(program > 0 ? program : guardian, signal_number);
     }
+    return ending;
 }
 
 /* The guardian was killed. */
@@ -299,39 +339,43 @@ static struct guard_result clean_up(const struct held_lock *lock)
 {
     descendants_kill();
     (void)FAIL(lock->invocation, EXIT_UNAVAILABLE, GUARD_LOST);
-    held_lock_release(lock);
     return (struct guard_result){.is_lost = true};
 }
 
-struct guard_result guard_run(struct held_lock *lock, char *const *arguments)
+bool guard_run(struct held_lock *lock, char *const *arguments, struct guard_result *ret_result)
 {
-    struct guardian guardian = {.lock = lock, .front = getpid(), .left_ms = NEVER};
-    struct guard_result result = {.status = W_EXITCODE(126, 0)};
+    struct guardian guardian = {.front = getpid(), .left_ms = NEVER};
+    *ret_result = (struct guard_result){.status = W_EXITCODE(126, 0)};
     sigset_t mask;
     struct report *report =
         mmap(NULL, sizeof(*report), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (report == MAP_FAILED)
         memory_fail(sizeof(*report));
+    report->lock = *lock;
     guardian.report = report;
+    guardian.lock = &report->lock;
     child_disconnect(lock->invocation->session);
     sigfillset(&guardian.signals);
     sigdelset(&guardian.signals, SIGPIPE); /* it is ignored */
     (void)signal(SIGCHLD, SIG_DFL);        /* cron and others may have ignored it */
     (void)sigprocmask(SIG_BLOCK, &guardian.signals, &mask);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-    pid_t pid = fork();
+    bool is_wanted = !interrupt_requested;
+    pid_t pid = is_wanted ? fork() : -1;
     if (!pid)
         be_guardian(&guardian, arguments, &mask);
     if (pid > 0) {
-        relay(report, pid, &guardian.signals);
-        result = atomic_load(&report->is_complete) ? report->result : clean_up(lock);
-    } else {
+        int ending = relay(report, pid, &guardian.signals);
+        *ret_result = atomic_load(&report->is_complete) ? report->result : clean_up(lock);
+        *lock = report->lock;
+        if (ending)
+            (void)raise(ending); /* its handler runs when the mask is restored */
+    } else if (is_wanted) {
         (void)FAIL(lock->invocation, EXIT_CODE_FAILURE, "cannot run the command: %s",
                    strerror(errno));
-        held_lock_release(lock);
     }
     (void)prctl(PR_SET_CHILD_SUBREAPER, 0);
     (void)sigprocmask(SIG_SETMASK, &mask, NULL);
     (void)munmap(report, sizeof(*report));
-    return result;
+    return is_wanted;
 }
