@@ -72,27 +72,36 @@ static bool is_protected(const struct options *options, const char *name)
     return false;
 }
 
-/* NULL: the key is left out. */
-static char *choose_name(const struct follower *follower, struct bytes key)
+#define NAMES_PER_KEY_MAX 2u
+
+/* Returns how many variables the key sets: one in upper case, and one more if --allow has its spelling. */
+static size_t name_key(const struct follower *follower, struct follower_pair pair,
+                       struct variable into[static NAMES_PER_KEY_MAX])
 {
+    const struct options *options = follower->invocation->options;
+    struct bytes key = pair.key;
     size_t skipped = key.length < follower->prefix.length ? key.length : follower->prefix.length;
+    size_t count = 0;
     char reason[ERROR_TEXT_BYTES];
-    const char *rest = (const char *)key.bytes + skipped;
-    char *name = name_of(rest, key.length - skipped);
-    if (name && is_allowed(follower->invocation->options, rest))
-        strcpy(name, rest);
+    const char *spelled = (const char *)key.bytes + skipped;
+    char *name = name_of(spelled, key.length - skipped);
     if (!name) {
         follower_refuse(follower, key,
                         "left out: a name consists of letters, digits and _ / - . and does not "
                         "begin with a digit");
-    } else if (is_protected(follower->invocation->options, name)) {
-        snprintf(reason, sizeof(reason), "left out: the name is protected; use --allow %.200s",
-                 name);
-        follower_refuse(follower, key, reason);
-        free(name);
-        return NULL;
+        return 0;
     }
-    return name;
+    if (strcmp(name, spelled) != 0 && is_allowed(options, spelled))
+        into[count++] = (struct variable){memory_copy_string(spelled), pair};
+    if (!is_protected(options, name)) {
+        into[count++] = (struct variable){name, pair};
+        return count;
+    }
+    snprintf(reason, sizeof(reason), "left out: the name is protected; use --allow %.200s", name);
+    if (!count)
+        follower_refuse(follower, key, reason);
+    free(name);
+    return count;
 }
 
 static int compare_variables(const void *a, const void *b)
@@ -193,16 +202,14 @@ static bool fits(const struct invocation *invocation, char *const *all)
 
 bool env_variables_make(const struct follower *follower, struct env_variables *ret_variables)
 {
-    struct variable *variables = memory_new_zeroed(follower->keys + 1, sizeof(*variables));
+    struct variable *variables =
+        memory_new_zeroed(NAMES_PER_KEY_MAX * (follower->keys + 1), sizeof(*variables));
     struct env_variables made = {0};
     struct follower_pair pair;
     size_t count = 0;
     bool is_valid = true;
-    for (size_t at = 0; follower_read(follower, &at, &pair);) {
-        char *name = choose_name(follower, pair.key);
-        if (name)
-            variables[count++] = (struct variable){name, pair};
-    }
+    for (size_t at = 0; follower_read(follower, &at, &pair);)
+        count += name_key(follower, pair, variables + count);
     qsort(variables, count, sizeof(*variables), compare_variables);
     for (size_t i = 0; i < count; i++)
         if (!append_variable(follower, &variables[i], i ? &variables[i - 1] : NULL, &made.text))

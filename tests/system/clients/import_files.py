@@ -237,7 +237,10 @@ class Formats(Case):
             self.assertEqual(variables(), keys)
         errors = self.shell("import", "--format=env", "--prefix", "app", text='A=1\nTF_VAR_x=1\nb=2\nC="3\\n"')[2]
         self.assertIn("env would change 3 of these variables, first TF_VAR_x in line 2", errors)
-        self.assertEqual(variables("--allow", "TF_VAR_x"), {"A": "1", "TF_VAR_x": "1", "B": "2", "C": "3"})
+        self.assertEqual(variables("--allow", "TF_VAR_x"),
+                         {"A": "1", "TF_VAR_x": "1", "TF_VAR_X": "1", "B": "2", "C": "3"})
+        self.shell("import", "--format=env", "--prefix", "app", text="http_proxy=p")
+        self.assertEqual(variables("--allow", "http_proxy"), {"http_proxy": "p"})
 
 
 def flatten(tree, path=""):
