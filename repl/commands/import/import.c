@@ -1,9 +1,7 @@
-/* The keys are written in groups, each with one transaction. --if-absent and --dry-run compare whole
- * groups with what is stored: if a comparison fails, each half of the group is compared alone. So an
- * import that finds little to do needs few requests. */
+/* Chooses the reader of a file, and passes its entries on to import_writer.h. Exports and CSV are written while
+ * they are read, so they may have any size. Configuration files are checked completely first. */
 #include "repl/commands/functions.h"
 
-#include "common/progress.h"
 #include "common/text.h"
 #include "proto/contracts/etcd_file.h"
 #include "repl/client/batch.h"
@@ -12,6 +10,7 @@
 #include "repl/commands/import/import_csv.h"
 #include "repl/commands/import/import_format.h"
 #include "repl/commands/import/import_json.h"
+#include "repl/commands/import/import_writer.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -19,10 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-
-struct item {
-    size_t at, key_bytes, value_bytes; /* in struct import.bytes: the key, then the value */
-};
 
 struct import {
     const struct invocation *invocation;
@@ -36,187 +31,10 @@ struct import {
     struct import_json json;
     struct import_document document;
     struct buffer key; /* of the last entry, with the prefix */
-    struct buffer bytes;
-    struct item items[REPL_IMPORT_KEYS];
-    unsigned count;
-    bool is_unsorted; /* the group */
-    bool has_value;   /* any key so far */
-    uint64_t keys;    /* of the groups that are done: the sum of the next four */
-    uint64_t written, created, changed, unchanged;
+    struct import_writer writer;
 };
 
-/* ---- transactions ---- */
-
-/* What a group of keys is compared with. */
-enum condition { NOTHING, IS_ABSENT, IS_PRESENT, IS_EQUAL };
-
-static const char *key_of(const struct import *import, const struct item *item)
-{
-    return (const char *)import->bytes.bytes + item->at;
-}
-
-static void append_item(const struct import *import, const struct item *item, bool has_value,
-                        struct buffer *into)
-{
-    json_append_bytes(into, "key", key_of(import, item), item->key_bytes);
-    if (!has_value)
-        return;
-    buffer_printf(into, ",");
-    json_append_bytes(into, "value", key_of(import, item) + item->key_bytes, item->value_bytes);
-}
-
-static void append_transaction(const struct import *import, const struct item *items,
-                               unsigned count, enum condition condition, bool writes,
-                               struct buffer *into)
-{
-    buffer_printf(into, "{\"if\":[");
-    for (unsigned i = 0; i < count && condition != NOTHING; i++) {
-        buffer_printf(into, i ? ",{" : "{");
-        append_item(import, &items[i], condition == IS_EQUAL, into);
-        if (condition != IS_EQUAL)
-            buffer_printf(into, ",\"exists\":%s", condition == IS_PRESENT ? "true" : "false");
-        buffer_printf(into, "}");
-    }
-    buffer_printf(into, "],\"then\":[");
-    for (unsigned i = 0; i < count && writes; i++) {
-        buffer_printf(into, i ? ",{\"put\":{" : "{\"put\":{");
-        append_item(import, &items[i], true, into);
-        buffer_printf(into, "}}");
-    }
-    buffer_printf(into, "]}");
-}
-
-/* The same for a value that may be too large for a transaction in JSON. */
-static int send_alone(const struct import *import, const struct item *item,
-                      enum condition condition, bool writes, bool *ret_holds)
-{
-    const struct exchange_answer *answer = &import->invocation->session->client.answer;
-    const char *value = key_of(import, item) + item->key_bytes;
-    struct error error = {""};
-    struct client_request request = {
-        .method = writes ? "PUT" : "GET",
-        .path = "/kv?key=",
-        .operand = {.bytes = key_of(import, item), .length = item->key_bytes},
-        .body = writes ? value : NULL,
-        .body_bytes = writes ? item->value_bytes : 0,
-        .is_write = writes,
-        .condition = condition == IS_ABSENT && writes ? "If-None-Match: *" : NULL};
-    enum client_result result = request_send(import->invocation, &request, &error);
-    bool is_normal = result == CLIENT_ANSWERED && answer->status == (writes ? 412 : 404);
-    int exit_code =
-        is_normal ? EXIT_CODE_OK : request_check(import->invocation, &request, result, &error);
-    *ret_holds = writes ? !is_normal
-                 : condition == IS_ABSENT
-                     ? is_normal
-                     : !is_normal && answer->body.length == item->value_bytes &&
-                           !memcmp(answer->body.bytes, value, item->value_bytes);
-    return exit_code;
-}
-
-/* Sends a transaction for these keys. *ret_holds: the condition holds for all of them, and they were
- * written if `writes`. */
-static int send_transaction(const struct import *import, const struct item *items, unsigned count,
-                            enum condition condition, bool writes, bool *ret_holds)
-{
-    struct buffer body = {0};
-    if (count == 1 && items->value_bytes > REPL_IMPORT_BYTES)
-        return send_alone(import, items, condition, writes, ret_holds);
-    append_transaction(import, items, count, condition, writes, &body);
-    return request_transaction(import->invocation, &body, ret_holds);
-}
-
-/* ---- groups ---- */
-
-static int write_absent(struct import *import, const struct item *items, unsigned count)
-{
-    bool are_written = false, are_present = count == 1;
-    int exit_code = send_transaction(import, items, count, IS_ABSENT, true, &are_written);
-    if (!exit_code && !are_written && count >= REPL_IMPORT_SKIPPED_KEYS_MIN)
-        exit_code = send_transaction(import, items, count, IS_PRESENT, false, &are_present);
-    if (exit_code)
-        return exit_code;
-    if (are_written || are_present) {
-        *(are_written ? &import->written : &import->unchanged) += count;
-        return EXIT_CODE_OK;
-    }
-    exit_code = write_absent(import, items, count / 2);
-    return exit_code ? exit_code : write_absent(import, items + count / 2, count - count / 2);
-}
-
-static int compare(struct import *import, const struct item *items, unsigned count)
-{
-    bool are_absent = false, are_equal = false;
-    int exit_code = send_transaction(import, items, count, IS_ABSENT, false, &are_absent);
-    if (!exit_code && !are_absent)
-        exit_code = send_transaction(import, items, count, IS_EQUAL, false, &are_equal);
-    if (exit_code)
-        return exit_code;
-    if (are_absent || are_equal || count == 1) {
-        *(are_absent  ? &import->created
-          : are_equal ? &import->unchanged
-                      : &import->changed) += count;
-        return EXIT_CODE_OK;
-    }
-    exit_code = compare(import, items, count / 2);
-    return exit_code ? exit_code : compare(import, items + count / 2, count - count / 2);
-}
-
-static int write_all(struct import *import, const struct item *items, unsigned count)
-{
-    bool holds;
-    int exit_code = send_transaction(import, items, count, NOTHING, true, &holds);
-    import->written += exit_code ? 0 : count;
-    return exit_code;
-}
-
-/* The server's reason does not say where in the file it is. */
-static int fail_group(const struct import *import, int exit_code)
-{
-    const struct item *first = &import->items[0], *last = &import->items[import->count - 1];
-    return FAIL(import->invocation, exit_code, "%s: stopped at the keys from \"%.*s\" to \"%.*s\"",
-                import->name, (int)first->key_bytes, key_of(import, first), (int)last->key_bytes,
-                key_of(import, last));
-}
-
-static int finish_group(struct import *import)
-{
-    const struct options *options = import->invocation->options;
-    if (import->count && !import->has_value)
-        return FAIL(
-            import->invocation, EXIT_CODE_FAILURE,
-            "%s: none of the first %u keys has a value, as after --keys-only; if all values are "
-            "empty, add \"value\":\"\" to one of them",
-            import->name, import->count);
-    int exit_code = !import->count       ? EXIT_CODE_OK
-                    : options->dry_run   ? compare(import, import->items, import->count)
-                    : options->if_absent ? write_absent(import, import->items, import->count)
-                                         : write_all(import, import->items, import->count);
-    if (exit_code)
-        (void)fail_group(import, exit_code);
-    import->keys += import->count;
-    import->count = 0;
-    import->is_unsorted = false;
-    import->bytes.length = 0;
-    progress_count(options->dry_run ? "keys compared" : "keys imported", import->keys, 0);
-    return exit_code;
-}
-
 /* ---- the file ---- */
-
-/* A group contains no key twice, because --if-absent would then write both values. Most files are sorted. */
-static bool is_in_group(struct import *import, const struct json_text *key)
-{
-    int order = -1;
-    for (unsigned i = import->count; i-- > 0 && order;) {
-        const struct item *item = &import->items[i];
-        struct bytes other = {(const uint8_t *)key_of(import, item), item->key_bytes};
-        order = bytes_compare(other, (struct bytes){key->bytes, key->length});
-        if (order < 0 && !import->is_unsorted)
-            return false;
-        import->is_unsorted = true;
-    }
-    return !order;
-}
 
 static int check(const struct import_entry *entry, struct error *error)
 {
@@ -228,21 +46,6 @@ static int check(const struct import_entry *entry, struct error *error)
                            (int)(entry->key.length < 60 ? entry->key.length : 60),
                            (const char *)entry->key.bytes)
                : 0;
-}
-
-static int add(struct import *import, const struct import_entry *entry)
-{
-    size_t bytes = entry->key.length + entry->value.length;
-    int exit_code = EXIT_CODE_OK;
-    if (import->count == REPL_IMPORT_KEYS || is_in_group(import, &entry->key) ||
-        (import->count && import->bytes.length + bytes > REPL_IMPORT_BYTES))
-        exit_code = finish_group(import);
-    import->items[import->count++] =
-        (struct item){import->bytes.length, entry->key.length, entry->value.length};
-    import->has_value = import->has_value || entry->has_value;
-    buffer_append(&import->bytes, entry->key.bytes, entry->key.length);
-    buffer_append(&import->bytes, entry->value.bytes, entry->value.length);
-    return exit_code;
 }
 
 /* Puts the prefix before the key, and checks the entry. */
@@ -341,9 +144,9 @@ static int import_checked(struct import *import)
         exit_code = check_sizes(import);
     for (size_t at = 0; !exit_code && import_document_next(document, &at, &entry);) {
         (void)place(import, &entry); /* the longest ones have passed */
-        exit_code = add(import, &entry);
+        exit_code = import_writer_add(&import->writer, &entry);
     }
-    return exit_code ? exit_code : finish_group(import);
+    return exit_code ? exit_code : import_writer_flush(&import->writer);
 }
 
 /* ---- files that are written while they are read ---- */
@@ -382,11 +185,12 @@ static int read_file(struct import *import)
         code = open_entries(import);
     if (!code && (code = read_entry(import, &entry)) < 0 && !ferror(import->file.file))
         return import_unknown(import, likely);
-    while (!code && !(code = place(import, &entry)) && !(exit_code = add(import, &entry)))
+    while (!code && !(code = place(import, &entry)) &&
+           !(exit_code = import_writer_add(&import->writer, &entry)))
         code = read_entry(import, &entry);
     if (!exit_code)
         exit_code = check_reading(import, code);
-    return exit_code ? exit_code : finish_group(import);
+    return exit_code ? exit_code : import_writer_flush(&import->writer);
 }
 
 /* ---- the result ---- */
@@ -418,7 +222,7 @@ static void print_doubts(const struct import *import)
         WARN(import->invocation,
              "the values look like base64, but were not decoded; if the file is "
              "for consul kv import, import it with --format consul");
-    if (!import->format && !import->is_csv && !import->keys)
+    if (!import->format && !import->is_csv && !import->writer.keys)
         WARN(import->invocation,
              "%s was read as an empty export; if it is a configuration file, add --format json",
              import->name);
@@ -448,34 +252,11 @@ static void print_losses(const struct import *import)
                    losses->others, losses->other, losses->other_line);
 }
 
-static int print_counts(const struct import *import)
-{
-    const struct options *options = import->invocation->options;
-    struct buffer text = {0};
-    const struct {
-        const char *name;
-        bool is_shown;
-        uint64_t count;
-    } counts[] = {{"written", !options->dry_run, import->written},
-                  {"new", options->dry_run, import->created},
-                  {"changed", options->dry_run, import->changed},
-                  {"unchanged", options->dry_run || options->if_absent, import->unchanged}};
-    for (unsigned i = 0; i < sizeof(counts) / sizeof(*counts); i++)
-        if (counts[i].is_shown && options->json)
-            buffer_printf(&text, "%s\"%s\":%" PRIu64, text.length ? "," : "{", counts[i].name,
-                          counts[i].count);
-        else if (counts[i].is_shown)
-            buffer_printf(&text, "%-16s %" PRIu64 "\n", counts[i].name, counts[i].count);
-    if (options->json)
-        buffer_printf(&text, "}\n");
-    return print_result(import->invocation, &text);
-}
-
 /* What the file lacks is known only after its end, so this exit code follows the counts. */
 static int finish(const struct import *import)
 {
     struct error error = {""};
-    int exit_code = print_counts(import);
+    int exit_code = import_writer_print_counts(&import->writer);
     print_losses(import);
     print_doubts(import);
     if (exit_code || import->is_csv)
@@ -525,6 +306,8 @@ int command_import(const struct invocation *invocation)
     import->format = import_format_named(format);
     import->csv.may_lack_header = !strcmp(format, "csv");
     import->name = has_name ? path : "standard input";
+    import->writer.invocation = invocation;
+    import->writer.name = import->name;
     import->file.file = has_name ? fopen(import->name, "re") : stdin;
     int exit_code = !import->file.file ? FAIL(invocation, EXIT_CODE_FAILURE, "%s: %s", import->name,
                                               strerror(errno))
@@ -534,17 +317,17 @@ int command_import(const struct invocation *invocation)
                         : read_file(import);
     if (!exit_code)
         exit_code = finish(import);
-    else if (import->written)
+    else if (import->writer.written)
         (void)FAIL(invocation, exit_code,
                    "%s: %" PRIu64 " keys were written; you can repeat the import", import->name,
-                   import->written);
+                   import->writer.written);
     if (import->file.file && has_name)
         (void)fclose(import->file.file);
     import_csv_close(&import->csv);
     import_json_close(&import->json);
     import_document_free(&import->document);
     buffer_free(&import->key);
-    buffer_free(&import->bytes);
+    buffer_free(&import->writer.bytes);
     free(import);
     return exit_code;
 }
