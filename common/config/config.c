@@ -71,8 +71,8 @@ const struct config_key config_keys[] = {
      "node ids that should be members, one per line; the cluster follows its changes"},
     {"remove_dead_after", SCOPE_RAFTD, KIND_DURATION, AT(remove_dead_after_ms), NULL, 1000,
      LIMIT_REMOVE_DEAD_MS_CAP,
-     "remove a voter that has been silent for this long, but only once a new node has replaced it "
-     "(default: never)"},
+     "remove a voter that has been silent for this long, but only once a new node has replaced it; "
+     "off if not set"},
     {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
      "additional host names that clients use for this node"},
     {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), "redirect", 0, 0,

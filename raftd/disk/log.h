@@ -112,6 +112,8 @@ void log_release(struct log *log, uint64_t index);
 /* The last index of the oldest segments that must be removed so that at most `bytes_max` of files
  * are left; 0: none. The newest segment always stays. */
 uint64_t log_index_over_bytes(const struct log *log, uint64_t bytes_max);
+/* The size of the records that follow the entry `index`. */
+uint64_t log_bytes_after(const struct log *log, uint64_t index);
 /* The last index of the segments that contain only entries up to `index`; 0: there is no such
  * segment. The log can be compacted up to there. */
 uint64_t log_compactable_index(struct log *log, uint64_t index, uint64_t *ret_term);

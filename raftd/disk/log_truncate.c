@@ -109,6 +109,18 @@ uint64_t log_index_over_bytes(const struct log *log, uint64_t bytes_max)
     return index;
 }
 
+uint64_t log_bytes_after(const struct log *log, uint64_t index)
+{
+    uint64_t bytes = 0;
+    for (const struct segment *segment = log->oldest; segment; segment = segment->next) {
+        uint64_t first =
+            index < segment->header.first_index ? segment->header.first_index : index + 1;
+        if (first <= segment->last_index)
+            bytes += segment->used_bytes - segment_offset(segment, first);
+    }
+    return bytes;
+}
+
 uint64_t log_compactable_index(struct log *log, uint64_t index, uint64_t *ret_term)
 {
     uint64_t found = 0;

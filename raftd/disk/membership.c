@@ -166,8 +166,7 @@ uint32_t membership_replacement(const struct membership *membership, uint32_t po
             continue;
         if (membership->servers[i].voter)
             return i;
-        if (found == membership->count)
-            found = i;
+        found = i;
     }
     return found;
 }
@@ -176,9 +175,13 @@ uint32_t membership_replacement(const struct membership *membership, uint32_t po
 static void remove_from_sets(struct membership *membership, uint32_t position)
 {
     uint32_t replacement = membership_replacement(membership, position);
-    unsigned earlier = MEMBER_AT(position) - 1u;
+    unsigned earlier = MEMBER_AT(position) - 1u, voters = 0;
+    for (uint32_t i = 0; i < membership->count; i++)
+        voters |= membership->servers[i].voter ? MEMBER_AT(i) : 0;
+    if (replacement < membership->count && membership->servers[position].voter)
+        membership->replaces[replacement] &= (member_set)~voters;
     for (uint32_t i = position + 1; i < membership->count; i++) {
-        unsigned set = i == replacement ? 0 : membership->replaces[i];
+        unsigned set = membership->replaces[i];
         membership->replaces[i - 1] = (member_set)((set & earlier) | (set >> 1 & ~earlier));
     }
     membership->replaces[membership->count - 1] = 0;

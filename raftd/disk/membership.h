@@ -50,8 +50,8 @@ struct membership {
     uint32_t unstarted_count;
     /* Not empty: a client has changed the member's address, but the node still advertises this one. */
     char former_addresses[RAFT_MEMBERS_MAX][LIMIT_ADDRESS_BYTES_MAX];
-    /* For each member, the voters that were down when it joined, and have not answered since. It may
-     * replace one of them (raftd/members/removal.h). They all have lower positions. */
+    /* For each member, those that were down when it joined, and have not answered since. It may replace
+     * one voter among them, and all learners (raftd/members/removal.h). They all have lower positions. */
     member_set replaces[RAFT_MEMBERS_MAX];
 };
 
@@ -74,7 +74,7 @@ uint32_t membership_total(const struct membership *membership);
 /* Appends an empty member to the started ones. There must be space. */
 void membership_grow(struct membership *membership);
 /* The position of the member that would replace the one at `position`, or `count` if there is none.
- * Voters come before learners, and then earlier members before later ones. */
+ * It is the earliest voter that may do so, or else the latest learner, because earlier ones may have died. */
 uint32_t membership_replacement(const struct membership *membership, uint32_t position);
-/* Removes a started or unstarted member. Its replacement cannot replace another member any more. */
+/* Removes a started or unstarted member. The replacement of a voter cannot replace another voter any more. */
 void membership_remove(struct membership *membership, uint32_t position);

@@ -85,6 +85,12 @@ bool changes_is_silent(const struct changes *changes, const struct progress *pro
            progress->silence_ms >= raft->timing.election_ms;
 }
 
+static bool is_learning(const struct changes *changes)
+{
+    return changes->stage == STAGE_PROPOSED && changes->kind == CHANGE_JOIN &&
+           changes_is_committed(changes);
+}
+
 /* Whether the current change can end before it is complete, so that another one can begin. This is
  * possible while a node is being invited, because nothing has changed yet, and while a learner is
  * catching up, because it continues without the change. If a client is waiting for this node to be
@@ -93,10 +99,9 @@ bool changes_is_silent(const struct changes *changes, const struct progress *pro
 static bool may_interrupt(const struct changes *changes, enum change_kind kind)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
-    bool is_learning = changes->stage == STAGE_PROPOSED && changes->kind == CHANGE_JOIN &&
-                       changes_is_committed(changes);
-    bool is_stuck = is_learning && changes_is_silent(changes, raft_progress(raft, changes->number));
-    return (changes->stage == STAGE_INVITING || is_learning) &&
+    bool is_stuck =
+        is_learning(changes) && changes_is_silent(changes, raft_progress(raft, changes->number));
+    return (changes->stage == STAGE_INVITING || is_learning(changes)) &&
            (kind != CHANGE_JOIN || !changes->has_caller || is_stuck);
 }
 
@@ -154,11 +159,15 @@ enum raft_outcome changes_propose_checked(struct changes *changes, const struct 
 
 /* ---- editing and removing members ---- */
 
-static bool has_caught_up(const struct raft *raft, const struct progress *progress)
+static bool has_caught_up(const struct consensus *consensus, const struct progress *progress)
 {
+    const struct raft *raft = consensus_raft(consensus);
+    const struct log *log = consensus_log(consensus);
     return progress->state == PROGRESS_REPLICATE &&
            progress->silence_ms < raft->timing.election_ms &&
-           progress->match + CHANGES_LAG_ENTRIES_MAX >= raft->terms.last_index;
+           progress->match + CHANGES_LAG_ENTRIES_MAX >= raft->terms.last_index &&
+           log_bytes_after(log, progress->match) <=
+               log_bytes_after(log, raft->commit_index) + CHANGES_LAG_BYTES_MAX;
 }
 
 /* As in etcd, a learner also needs 90% of the log. */
@@ -166,7 +175,8 @@ static bool is_in_sync(const struct changes *changes, uint32_t position)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     const struct progress *progress = &raft->progress[position];
-    return position < raft->configuration.members_count && has_caught_up(raft, progress) &&
+    return position < raft->configuration.members_count &&
+           has_caught_up(changes->options.consensus, progress) &&
            progress->match >= raft->commit_index - raft->commit_index / 10;
 }
 
@@ -448,7 +458,7 @@ static bool promote_learner(struct changes *changes)
     for (uint32_t i = 0; i < membership->count; i++) {
         const struct progress *progress = raft_progress(raft, membership->numbers[i]);
         if (membership->servers[i].voter || membership->servers[i].traits.stays_learner ||
-            !progress || !has_caught_up(raft, progress))
+            !progress || !has_caught_up(consensus, progress))
             continue;
         struct membership changed = *membership;
         changed.servers[i].voter = true;
@@ -492,13 +502,14 @@ static void check_proposed(struct changes *changes)
         changes_end(changes, PROTO_STATUS_UNKNOWN, "this node lost leadership in the meantime");
 }
 
+/* A learner may catch up for a long time, or never. A dead voter must not stay meanwhile. */
 static void search_for_replacements(struct changes *changes)
 {
     uint64_t now_ms = loop_now_ms(changes->options.loop);
-    if (now_ms < changes->replace_ms)
+    if (now_ms < changes->replace_ms || (changes->stage != STAGE_IDLE && !is_learning(changes)))
         return;
     changes->replace_ms = now_ms + CHANGES_REPLACE_MS;
-    if (!dead_members_flush(changes))
+    if (!dead_members_flush(changes) && changes->stage == STAGE_IDLE)
         joins_replace_member(changes);
 }
 
@@ -521,7 +532,7 @@ void changes_flush(struct changes *changes)
         return;
     if (changes->stage == STAGE_WANTED)
         propose_wanted(changes);
-    else if (!promote_learner(changes) && changes->stage == STAGE_IDLE)
+    else if (!promote_learner(changes))
         search_for_replacements(changes);
 }
 

@@ -40,8 +40,11 @@
 #define CHANGES_MS_MAX(election_ms) timeouts_with_stall_ms(election_ms, 4500u)
 #define CHANGES_INVITE_MS_MAX(heartbeat_ms) timeouts_with_distance_ms(heartbeat_ms, 4000u)
 #define CHANGES_REPLACE_MS 500u /* from one search for members to replace to the next */
-/* A learner that is behind by no more than this becomes a voter. */
+/* A learner that is behind by no more than both of these becomes a voter. If another voter is down, each
+ * write then waits until the new voter has received the rest. Only committed entries count as bytes, so
+ * that a burst of large writes delays no promotion. */
 #define CHANGES_LAG_ENTRIES_MAX 4096u
+#define CHANGES_LAG_BYTES_MAX (4u << 20)
 
 struct changes;
 

@@ -42,7 +42,7 @@ static bool is_replaceable(const struct changes *changes, uint32_t position)
 {
     const struct membership *membership = consensus_membership(changes->options.consensus);
     return membership->version_min >= MEMBERSHIP_REPLACES_SINCE &&
-           membership->servers[position].voter && !is_answering(changes, position);
+           !membership->servers[position].traits.stays_learner && !is_answering(changes, position);
 }
 
 member_set dead_members_replaceable(const struct changes *changes)

@@ -36,6 +36,12 @@ bool edits_is_awaited(const struct membership *membership, const struct member_e
            membership->servers[position].traits.stays_learner;
 }
 
+bool edits_is_address_reused(const struct membership *membership, uint32_t position)
+{
+    return find_address(membership, position + 1, membership->servers[position].raft_address) <
+           membership->count;
+}
+
 struct member_edit edits_removal_of(const struct membership *membership, const char *id)
 {
     struct member_edit edit = {.kind = MEMBER_REMOVE};

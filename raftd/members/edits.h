@@ -13,6 +13,8 @@
 uint32_t edits_find(const struct membership *membership, const struct member_edit *edit);
 /* Whether that member is an unstarted learner. */
 bool edits_is_awaited(const struct membership *membership, const struct member_edit *edit);
+/* Whether a member that has joined later has the address of the one at this position. */
+bool edits_is_address_reused(const struct membership *membership, uint32_t position);
 /* The edit that removes the member with this node id. */
 struct member_edit edits_removal_of(const struct membership *membership, const char *id);
 /* Returns NULL, or why the edit is refused. Except for MEMBER_ADD, the member must exist.

@@ -163,7 +163,8 @@ void joins_replace_member(struct changes *changes)
         uint32_t position = (changes->replace_next + i) % membership->count;
         bool is_other_disk =
             is_unreachable(changes, position) &&
-            peers_counters(changes->options.peers, membership->numbers[position]).is_refused;
+            peers_counters(changes->options.peers, membership->numbers[position]).is_refused &&
+            !edits_is_address_reused(membership, position);
         if (!is_other_disk && !raft->progress[position].has_lost_entries)
             continue;
         changes->replace_next = position + 1;

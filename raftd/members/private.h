@@ -50,9 +50,9 @@ enum raft_outcome changes_propose_checked(struct changes *changes,
 
 /* ---- dead_members.c ---- */
 
-/* The voters that a node which joins now may replace. */
+/* The members that a node which joins now may replace. */
 member_set dead_members_replaceable(const struct changes *changes);
-/* Call while no change is in progress. Returns true if it has begun one. */
+/* Call while a change can begin. Returns true if it has begun one. */
 bool dead_members_flush(struct changes *changes);
 
 /* ---- joins.c ---- */

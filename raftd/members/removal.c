@@ -66,27 +66,36 @@ void removal_decide(const struct member_list *list, const struct membership *mem
     }
 }
 
+static bool is_replaced(const struct membership *membership, uint32_t position)
+{
+    uint32_t replacement = membership_replacement(membership, position);
+    return replacement < membership->count &&
+           (membership->servers[replacement].voter || !membership->servers[position].voter);
+}
+
 /* Earlier members come first: a dead member may itself be the replacement of an earlier one. */
 void removal_decide_dead(const struct membership *membership, member_set dead,
                          struct removal *ret_removal)
 {
     *ret_removal = (struct removal){.step = REMOVAL_NONE};
     for (uint32_t i = 0; i < membership->count; i++) {
-        if (!(dead & MEMBER_AT(i)) || !membership->servers[i].voter)
+        const char *id = membership->servers[i].id;
+        if (!(dead & MEMBER_AT(i)) || membership->servers[i].traits.stays_learner)
             continue;
-        uint32_t replacement = membership_replacement(membership, i);
-        if (replacement < membership->count && membership->servers[replacement].voter) {
+        if (is_replaced(membership, i)) {
             *ret_removal = (struct removal){.step = REMOVAL_REMOVE, .position = i};
             snprintf(ret_removal->reason, sizeof(ret_removal->reason),
-                     "it was silent for remove_dead_after, and %s has replaced it",
-                     membership->servers[replacement].id);
+                     "it was silent for remove_dead_after, and a new node has replaced it");
             return;
         }
         ret_removal->step = REMOVAL_WAIT;
         snprintf(ret_removal->reason, sizeof(ret_removal->reason),
-                 "%s has been silent for remove_dead_after, but %s", membership->servers[i].id,
+                 "%s has been silent for remove_dead_after, but %s; if it will not return, you can "
+                 "run conure-repl remove %s",
+                 id,
                  membership->version_min < MEMBERSHIP_REPLACES_SINCE
-                     ? "this setting has no effect until you run conure-repl finish-upgrade"
-                     : "stays a member until a new node has joined and caught up");
+                     ? "this setting needs finish-upgrade, which needs all members"
+                     : "no node has joined during its silence and caught up",
+                 id);
     }
 }

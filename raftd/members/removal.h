@@ -19,6 +19,8 @@
  *   - it has been silent for remove_dead_after, as the current leader has measured; and
  *   - a member has joined during this silence, has become a voter, and has replaced no other member.
  *
+ * A node that has died while it copied the data has no vote, so any later join suffices to remove it.
+ *
  * The cluster thus keeps at least the voters that it had when the silence began. The configuration
  * records which voters were down when a member joined (membership.replaces), so this knowledge survives
  * elections and restarts. The entry that removes a member also uses up its replacement. */

@@ -6,10 +6,10 @@ SHRUNK = "has shrunk|removed without a replacement"
 MEMBER_MUTANTS: list[tuple[str, str, list[tuple[str, str, str]]]] = [
     ("a dead member is removed without a replacement", SHRUNK, [
         ("raftd/members/removal.c",
-         "if (replacement < membership->count && membership->servers[replacement].voter) {", "if (dead) {"),
+         "if (is_replaced(membership, i)) {", "if (is_replaced(membership, i) || dead) {"),
     ]),
     ("one new node replaces two dead members", SHRUNK, [
-        ("raftd/disk/membership.c", "i == replacement ? 0 :", "i == replacement && !i ? 0 :"),
+        ("raftd/disk/membership.c", "&= (member_set)~voters;", "&= (member_set)(voters | ~voters);"),
     ]),
     ("a dead member that has returned keeps its replacement", SHRUNK, [
         ("raftd/members/dead_members.c", "if (forget_returned(changes))", "if (!changes && forget_returned(changes))"),

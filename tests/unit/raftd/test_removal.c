@@ -91,8 +91,11 @@ static const struct {
     {"_c+f!f_b ", "abdef"},
     /* The replacement dies, too, as a learner or as a voter. */
     {"_b+f_f ", "abcdef"},
-    {"_b+f_f+g!g ", "acdefg"},
-    {"_b_c+f_f+g!g ", "acdefg"},
+    {"_b+f_f+g ", "abcdeg"},
+    {"_b+f_f+g!g ", "acdeg"},
+    {"_b_c+f_f+g!g ", "acdeg"},
+    {"_b+f_f+g_g+h_h+i !i ", "acdei"},
+    {"_b_c+f_f+g-b-f!g ", "acdeg"},
     {"_b+f!f_f+g!g ", "acdeg"},
     /* An operator is faster. */
     {"_b_c+f!f-c ", "abdef"},

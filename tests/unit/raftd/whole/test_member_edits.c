@@ -176,6 +176,25 @@ START_TEST(test_dead_member_stays_for_remove_dead_after)
 }
 END_TEST
 
+START_TEST(test_dead_member_is_removed_while_another_node_joins)
+{
+    replace_third_member(MEMBERSHIP_REPLACES_SINCE);
+    members.down |= 1u << 5;
+    struct call *join = call_join(5);
+    world_advance(DEAD_MS - 2 * ELECTION_MS);
+    ck_assert_ptr_null(membership_server(current(), 3));
+    ck_assert_ptr_nonnull(membership_server(current(), 5));
+    ck_assert_uint_eq(join->status, PROTO_STATUS_UNKNOWN);
+    world_advance(DEAD_MS); /* the dead learner stays until the next join */
+    ck_assert_ptr_nonnull(membership_server(current(), 5));
+    (void)call_join(6);
+    world_advance(2 * ELECTION_MS);
+    ck_assert_ptr_null(membership_server(current(), 5));
+    ck_assert_uint_eq(current()->count, 4);
+    world_stop();
+}
+END_TEST
+
 /* The previous release could not read the configuration. */
 START_TEST(test_dead_member_stays_until_the_upgrade_is_finished)
 {
@@ -237,6 +256,7 @@ END_TEST
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
           test_dead_member_stays_for_remove_dead_after,
+          test_dead_member_is_removed_while_another_node_joins,
           test_dead_member_stays_until_the_upgrade_is_finished, test_second_voter_is_noted_durably,
           test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,

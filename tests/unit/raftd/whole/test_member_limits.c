@@ -62,6 +62,26 @@ START_TEST(test_lag_of_a_learner_and_time_of_a_join)
 }
 END_TEST
 
+START_TEST(test_lag_of_a_learner_in_bytes)
+{
+    const unsigned count = 40, near = 8; /* the log has several segments */
+    world_start(1);
+    for (unsigned i = 0; i < count; i++)
+        ck_assert_uint_eq(status_of(call_propose(1, CHANGES_LAG_BYTES_MAX / near - 1024)),
+                          PROTO_STATUS_OK);
+    uint64_t last_large = core()->terms.last_index;
+    members.stored_max = 1;
+    (void)call_join(OTHER);
+    for (unsigned lag = count; lag >= near; lag--) {
+        members.stored_max = last_large - lag;
+        world_advance(2 * STEP_MS);
+        ck_assert_uint_eq(membership_server(consensus_membership(raftd.consensus), OTHER)->voter,
+                          lag == near);
+    }
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_time_of_a_change)
 {
     config.election_timeout_ms = 100 * ELECTION_MS; /* so this node stays the leader */
@@ -176,5 +196,6 @@ END_TEST
 UNIT_MAIN("member_limits", test_invitation_ends_with_the_leadership,
           test_health_of_more_members_than_fit_at_once, test_time_of_a_claim_by_another_cluster,
           test_number_of_members, test_size_of_the_configuration,
-          test_lag_of_a_learner_and_time_of_a_join, test_time_of_a_change,
-          test_quorum_check_postpones_a_promotion, test_quorum_check_refuses_a_replacement)
+          test_lag_of_a_learner_and_time_of_a_join, test_lag_of_a_learner_in_bytes,
+          test_time_of_a_change, test_quorum_check_postpones_a_promotion,
+          test_quorum_check_refuses_a_replacement)
