@@ -155,7 +155,8 @@ static enum outcome attempt_exchange(struct attempt *attempt, const char *url, b
     return OUTCOME_BROKEN; /* the proxy may have sent the request before */
 }
 
-/* Whether /livez of the server responds like a node. The answer is a 404 again afterwards. */
+/* A node refuses /kv without a key with 400. That path and status also pass a proxy that exposes only the
+ * keys and replaces all error pages. The answer is a 404 again afterwards. */
 static bool is_node(const struct attempt *attempt, const char *server)
 {
     struct exchange_answer *answer = &attempt->client->answer;
@@ -167,13 +168,12 @@ static bool is_node(const struct attempt *attempt, const char *server)
     char url[REPL_URL_BYTES_MAX];
     probe.request = &request;
     probe.header = NULL;
-    snprintf(url, sizeof(url), "%s/livez", server);
-    bool is_live = attempt_exchange(&probe, url, false) == OUTCOME_ANSWERED &&
-                   answer->status == 200 && answer->body.length == 3 &&
-                   !memcmp(answer->body.bytes, "OK\n", 3);
+    snprintf(url, sizeof(url), "%s/kv", server);
+    bool is_refused =
+        attempt_exchange(&probe, url, false) == OUTCOME_ANSWERED && answer->status == 400;
     answer->status = 404;
     answer->body.length = 0;
-    return is_live;
+    return is_refused;
 }
 
 /* Every web server has the status 404, but only that of a node means that a key or lease is absent. All

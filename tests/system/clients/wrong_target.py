@@ -71,7 +71,9 @@ class NotFound(unittest.TestCase):
     def proxy(self, error_page: bytes | None) -> str:
         def respond(method: str, target: str, sent: bytes) -> tuple[int, bytes]:
             status, _, body = exchange(self.node.http, method, target.removeprefix("/db"), sent or None)
-            return status, error_page if error_page and status == 404 else body
+            if error_page and not target.startswith(("/db/kv", "/db/leases")):
+                return 404, error_page
+            return status, error_page if error_page and status >= 400 else body
         return self.serve(respond) + "/db"
 
     def expect(self, url: str, lines: list[str], exit_code: int) -> None:
@@ -93,7 +95,7 @@ class NotFound(unittest.TestCase):
     def test_other_web_servers_give_1(self) -> None:
         for name, body in BODIES.items():
             with self.subTest(name):
-                url = self.serve(lambda _, target, __: (200, b"ok\n") if target == "/livez" else (404, body))
+                url = self.serve(lambda _, target, __: (200, b"OK\n") if target == "/livez" else (404, body))
                 self.expect(url, ["get color", "lease renew 7"], 1)
 
     def test_a_missing_key_needs_one_request(self) -> None:
