@@ -54,6 +54,7 @@ struct asking {
     uint64_t until_ms;      /* 0: without end */
     uint64_t conflict_code; /* the value of --conflict-exit-code */
     bool is_refused;        /* another client has the lock, and that option applies */
+    bool may_own;           /* it has given up without knowing the outcome */
     struct error error;
 };
 
@@ -134,6 +135,10 @@ static int give_up(struct asking *asking, enum client_result result, long status
     asking->is_refused = status == 409 && invocation->options->conflict_exit_code;
     if (asking->is_refused)
         return EXIT_CODE_FAILURE;
+    if (status == 410)
+        return FAIL(invocation, EXIT_UNAVAILABLE,
+                    "unavailable: the lock was granted, but expired before the response arrived");
+    asking->may_own = result == CLIENT_UNKNOWN || status == 504;
     int exit_code = request_check(invocation, &asking->request, result, &asking->error);
     return exit_code ? exit_code : request_fail_malformed(invocation);
 }
@@ -185,6 +190,9 @@ static void leave(struct asking *asking)
     }
     if (lock->lease)
         WARN(lock->invocation, HELD_LOCK_REMAINS);
+    else if (asking->may_own && lock->hold_ms)
+        WARN(lock->invocation, "the command was not run, but the lock may stay held for --hold; to "
+                               "free it, see locks and lease delete");
 }
 
 /* ---- the name of this client ---- */
@@ -244,7 +252,7 @@ static int begin(struct asking *asking, const struct invocation *invocation)
     const char *code = options->conflict_exit_code;
     *lock = (struct held_lock){.invocation = invocation, .ttl_ms = REPL_LOCK_TTL_MS};
     if (read_duration(invocation, "--ttl", options->ttl, &lock->ttl_ms) ||
-        read_duration(invocation, "--hold", options->hold, &lock->hold_ms))
+        (asking->until_ms && read_duration(invocation, "--hold", options->hold, &lock->hold_ms)))
         return EXIT_CODE_USAGE;
     if (code && (!text_read_number((const uint8_t *)code, strlen(code), &asking->conflict_code) ||
                  asking->conflict_code > UINT8_MAX))

@@ -466,6 +466,16 @@ class Options(Case):
             status, output = self.client.run("--conflict-exit-code=0", "--timeout=300ms", *wait)
             self.assertEqual((status, "HTTP 503" in output), (5, True), output)
 
+    def test_unknown_outcome_warns_of_the_hold(self) -> None:
+        self.client.gate.is_silent, self.client.gate.refused = True, b"POST /locks/"
+        status, output = self.client.run("--hold=1h", "--timeout=300ms")
+        self.assertEqual((status, "may stay held for --hold" in output), (5, True), output)
+
+    def test_hold_of_a_script_does_not_apply_to_elect(self) -> None:
+        subprocess.run([f"{BUILD}/conure-repl", "--server", self.client.gate.url, "--hold=1h"],
+                       input=f"elect {self.client.name} -- true\n", text=True, check=True)
+        self.assertIsNone(self.client.lock()["owner"])
+
     def test_limits(self) -> None:
         for option, values, allowed in (("--hold", ("0", "999ms", "367d", "-1s", "soon", ""), "1s to 366d"),
                                         ("--conflict-exit-code", ("256", "-1", "1x", "9" * 30, ""), "0 to 255")):
