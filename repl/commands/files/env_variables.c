@@ -62,10 +62,8 @@ static bool is_allowed(const struct options *options, const char *name)
     return false;
 }
 
-static bool is_protected(const struct options *options, const char *name)
+static bool is_protected(const char *name)
 {
-    if (is_allowed(options, name))
-        return false;
     for (size_t i = 0; i < sizeof(protected_names) / sizeof(*protected_names); i++)
         if (!fnmatch(protected_names[i], name, 0))
             return true;
@@ -93,7 +91,7 @@ static size_t name_key(const struct follower *follower, struct follower_pair pai
     }
     if (strcmp(name, spelled) != 0 && is_allowed(options, spelled))
         into[count++] = (struct variable){memory_copy_string(spelled), pair};
-    if (!is_protected(options, name)) {
+    if (is_allowed(options, name) || !is_protected(name)) {
         into[count++] = (struct variable){name, pair};
         return count;
     }
@@ -129,7 +127,7 @@ bool env_variables_is_unchanged(struct bytes name, struct bytes value)
     struct buffer text = {0};
     buffer_printf(&text, "%.*s%c", (int)name.length, (const char *)name.bytes, '\0');
     char *passed = name_of((const char *)text.bytes, name.length);
-    bool is_same = passed && !strcmp(passed, (const char *)text.bytes);
+    bool is_same = passed && !strcmp(passed, (const char *)text.bytes) && !is_protected(passed);
     free(passed);
     buffer_free(&text);
     return is_same && trim_single_line(value).length == value.length;

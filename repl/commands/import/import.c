@@ -23,6 +23,7 @@ struct import {
     const struct invocation *invocation;
     const char *name;
     struct bytes prefix;
+    bool lacks_prefix; /* --prefix has no value, which only the formats of 0.9 allow */
     const struct import_format *format; /* NULL: the content says which */
     struct text_file file;
     struct error error;
@@ -135,6 +136,9 @@ static int import_checked(struct import *import)
     struct import_document *document = &import->document;
     import_parser *parse = import->format->parse;
     struct import_entry entry;
+    if (import->lacks_prefix)
+        return FAIL(import->invocation, EXIT_CODE_USAGE,
+                    "--prefix needs a value, and the file's name is not one");
     document->error = &import->error;
     int code = parse ? import_document_read(document, &import->file, parse,
                                             parse == import_parse_properties)
@@ -205,11 +209,12 @@ static void print_env_changes(const struct import *import)
             !count++)
             first = entry;
     if (count)
-        WARN(import->invocation,
-             "env would change %" PRIu64 " of these variables, first %.*s in line %" PRIu64
-             ": it passes a name in upper case unless --allow names it, and a single line without "
-             "its line ending",
-             count, (int)first.key.length, (const char *)first.key.bytes, first.line);
+        WARN(
+            import->invocation,
+            "env would change %" PRIu64 " of these variables, first %.*s in line %" PRIu64
+            ": unless --allow names a variable, env passes it only in upper case, and leaves out a "
+            "protected one; env also removes the line ending of a single line",
+            count, (int)first.key.length, (const char *)first.key.bytes, first.line);
 }
 
 static void print_doubts(const struct import *import)
@@ -222,10 +227,12 @@ static void print_doubts(const struct import *import)
         WARN(import->invocation,
              "the values look like base64, but were not decoded; if the file is "
              "for consul kv import, import it with --format consul");
-    if (!import->format && !import->is_csv && !import->writer.keys)
+    if (!import->format && !import->is_csv &&
+        (!import->writer.keys || (import->writer.keys == 1 && import->json.losses.others)))
         WARN(import->invocation,
-             "%s was read as an empty export; if it is a configuration file, add --format json",
-             import->name);
+             "%s was read as an export with %s key; if it is a configuration file, add --format "
+             "json",
+             import->name, import->writer.keys ? "one" : "no");
 }
 
 static void print_losses(const struct import *import)
@@ -302,6 +309,8 @@ int command_import(const struct invocation *invocation)
         import->prefix = (struct bytes){(const uint8_t *)prefix->bytes, prefix->length};
     }
     bool has_name = path;
+    import->lacks_prefix =
+        prefix_is_file(invocation) || options_contain(options->typed, "--prefix");
     import->invocation = invocation;
     import->format = import_format_named(format);
     import->csv.may_lack_header = !strcmp(format, "csv");

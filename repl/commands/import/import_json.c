@@ -100,7 +100,8 @@ enum meaning {
     FLAGS,
     MORE, /* the object is the end of a page, and another one follows */
     END,
-    KNOWN, /* it need not be kept */
+    PROBLEM, /* the object may be an error response that was saved instead of an export */
+    KNOWN,   /* it need not be kept */
     OTHER,
 };
 
@@ -123,6 +124,8 @@ static const struct field {
     {"lease", LEASE, false, 0},
     {"more", MORE, false, 0},
     {"count", END, false, 0},
+    {"detail", PROBLEM, false, 0},
+    {"error", PROBLEM, false, 0},
     /* etcdctl get -w json */
     {"header", END, false, 0},
     {"create_revision", KNOWN, false, ETCD},
@@ -292,7 +295,7 @@ int import_json_next(struct import_json *json, struct import_entry *ret_entry, s
         if (code)
             return code;
         const char *why = parse(json, &object);
-        json->is_foreign = !object.is_like_entry && !(object.has & 1u << END);
+        json->is_foreign = !object.is_like_entry && !(object.has & (1u << END | 1u << PROBLEM));
         if (why)
             return fail(json, error, why);
         if (object.has & 1u << KEY)

@@ -44,8 +44,9 @@ static int take_expanded(struct parser *parser)
                        ? fail(parser, "the value is too long")
                        : 0;
         }
-    return fail(parser, "$ is ambiguous: to keep it, put the value in single quotes; to insert the "
-                        "variable of an earlier line, write ${NAME}");
+    return fail(parser,
+                "$ is ambiguous: to keep it, put the value in single quotes; only ${NAME} is "
+                "replaced, without a default, and only if an earlier line sets NAME");
 }
 
 static int parse_quoted(struct parser *parser)

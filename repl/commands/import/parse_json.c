@@ -1,5 +1,6 @@
 /* Parses a JSON object as a tree of names. The elements of a list are named 0, 1 and so on. Numbers,
- * true, false and null keep their text. */
+ * true, false and null keep their text. Comments and a comma after the last member are allowed, as in the
+ * configuration files of .NET and TypeScript. */
 #include "repl/commands/import/import_document.h"
 
 #include "common/text.h"
@@ -10,11 +11,26 @@ struct parser {
     uint64_t line;
 };
 
+/* The text ends with a NUL. A comment without an end is none. */
+static bool skip_comment(struct json_reader *reader)
+{
+    const char *at = (const char *)reader->at, *end = at;
+    if (!strncmp(at, "//", 2))
+        end = strchrnul(at, '\n');
+    else if (!strncmp(at, "/*", 2) && strstr(at + 2, "*/"))
+        end = strstr(at + 2, "*/") + 2;
+    reader->at += end - at;
+    return end != at;
+}
+
 /* Lines are counted only between tokens, because the reader decodes strings in place. */
 static uint8_t peek(struct parser *parser)
 {
     const uint8_t *from = parser->reader.at;
-    uint8_t byte = json_peek(&parser->reader);
+    uint8_t byte;
+    do
+        byte = json_peek(&parser->reader);
+    while (skip_comment(&parser->reader));
     parser->line += import_count_lines(from, (size_t)(parser->reader.at - from));
     return byte;
 }
@@ -61,7 +77,8 @@ static int parse_members(struct parser *parser, char end)
                                  (size_t)(text_write_number(digits, index) - digits)};
         if (index && !take(parser, ','))
             return expected(parser, end == '}' ? "a comma or }" : "a comma or ]");
-        (void)peek(parser);
+        if (take(parser, end))
+            break;
         uint64_t line = parser->line;
         if (end == '}' && !(json_read_string(&parser->reader, &name) && take(parser, ':')))
             return expected(parser, "a name in double quotes, and a colon");
@@ -80,7 +97,6 @@ int import_parse_json(struct import_document *document, char *text)
         if (code || !peek(&parser))
             return code;
     }
-    return import_document_fail(
-        document, parser.line,
-        "expected one JSON object, without comments; an export needs no --format");
+    return import_document_fail(document, parser.line,
+                                "expected one JSON object; an export needs no --format");
 }

@@ -70,6 +70,13 @@ static bool split(const char *entry, struct buffer *key, struct buffer *value)
     return take_text(at + strspn(at, BLANKS), "", value);
 }
 
+/* For Spring Boot, such a comment begins the settings of another profile. */
+static bool is_separator(const char *line)
+{
+    return strchr("#!", line[0]) && !strncmp(line + 1, "---", 3) &&
+           strchr("\n", line[4 + strspn(line + 4, BLANKS)]);
+}
+
 int import_parse_properties(struct import_document *document, char *text)
 {
     struct buffer key = {0}, value = {0};
@@ -77,8 +84,13 @@ int import_parse_properties(struct import_document *document, char *text)
     for (uint64_t next_line = 1; !code && *text;) {
         uint64_t line = next_line;
         const char *entry = text;
+        bool begins_document = is_separator(text);
         text = join_lines(text, &next_line);
-        if (!split(entry, &key, &value))
+        if (begins_document)
+            code = import_document_fail(document, line,
+                                        "for Spring Boot, a second document begins here: split the "
+                                        "file, or write # --- if this is only a comment");
+        else if (!split(entry, &key, &value))
             code = import_document_fail(document, line,
                                         "\\u needs four hexadecimal digits, and a surrogate needs "
                                         "its other half; for a backslash, write \\\\");

@@ -161,8 +161,9 @@ static int add_document(struct parser *parser, const yaml_node_t *root)
     if (is_plain(root, ""))
         return 0;
     if (parser->mappings)
-        return import_document_fail(parser->document, parser->yaml.start_mark.line + 1,
-                                    "a second document begins: import each one separately");
+        return import_document_fail(
+            parser->document, parser->yaml.start_mark.line + 1,
+            "a second document begins: split the file, and import each one");
     int code = check_tags(parser);
     return code ? code : add_mapping(parser, root);
 }

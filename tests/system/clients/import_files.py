@@ -34,6 +34,9 @@ ACCEPTED = [
      {"a/no": "false", "a/v": "1.10", "a/big": "12345678901234567890e+1", "a/n": "null", "a/é": "😀\n\0", "e": ""}),
     ("json", '{"l": [1, [2], {"a": 3}], "none": [], "nothing": {}, "key": "k"}',
      {"l/0": "1", "l/1/0": "2", "l/2/a": "3", "key": "k"}),
+    ("json", '// {"x": 1}\n{"a": /* \n */ "http://b/*c*/", // "d"\n"l": [1/**/,\n],\n} //',
+     {"a": "http://b/*c*/", "l/0": "1"}),
+    ("properties", "# ---\n#----\n #---\n#--\na=\\\n#---\n", {"a": "#---"}),
     ("yaml", "  a: no # c\n  v: 1.10\n  z: 007\n  e:\n  n: ~\n  é: 'it''s'\n  t: !!str 5\n  l: [x, y: \"\\t\"]\n",
      {"a": "no", "v": "1.10", "z": "007", "e": "", "n": "~", "é": "it's", "t": "5", "l/0": "x", "l/1/y": "\t"}),
     ("yaml", "---\na: |\n  x\n  y\nb: >-\n  x\n  y\n---\n", {"a": "x\ny\n", "b": "x y"}),
@@ -55,8 +58,9 @@ ACCEPTED = [
 REFUSED = [
     ("json", '{"a": "\\n\\n",\n"a": 1}', 'line 2: the key of line 1 occurs again: "a"'),
     ("json", '{"a": {"x": 1},\n"a": {"y": 1}}', "line 2: the key of line 1"),
-    ("json", '{"a": 1,\n}', "line 2: invalid JSON: expected a name"),
-    ("json", '{"a": [1,\n]}', "line 2: invalid JSON: expected a value"),
+    ("json", '{"a": 1, /*\n*/,}', "line 2: invalid JSON: expected a name"),
+    ("json", '{"a": [\n,]}', "line 2: invalid JSON: expected a value"),
+    ("json", '{"a": 1\n/*/ }', "line 2: invalid JSON: expected a comma"),
     ("json", '{"a": 007}', "line 1: invalid JSON: expected a comma"),
     ("json", '{"a": "\\ud83d"}', "line 1: invalid JSON: expected a string"),
     ("json", '{"a": 1}\n{"b": 1}', "line 2: expected one JSON object"),
@@ -100,6 +104,8 @@ REFUSED = [
     ("properties", "a=\\\n  1\n\\u0061 2\n", "line 3: the key of line 1"),
     ("properties", "a=C:\\users\n", "line 1: \\u needs"),
     ("properties", "a=\\ud83dx\n", "line 1: \\u needs"),
+    ("properties", "a=1\n#---\nb=2\n", "line 2: for Spring Boot, a second document"),
+    ("properties", "a=1\r\n!--- ", "line 2: for Spring Boot, a second document"),
     ("properties", "=1\n", "line 1: the key is empty"),
     ("consul", json.dumps([{"key": f"k{i}", "value": "MQ=="} for i in range(600)] + [{"key": "z", "value": "1"}]),
      "not valid base64"),
@@ -188,6 +194,12 @@ class Formats(Case):
         self.check([self.write("x.json", '{"a": 1,\n"b": NaN}')], {}, message="line 2: invalid JSON", code=1)
         self.check([self.write("x.json", '[{"a": 2}]')], {}, message="the key is missing", code=1)
 
+    def test_a_saved_error_response_is_no_configuration(self):
+        for text in '{"title":"Bad Request","status":400,"detail":"x"}', '{"error":"x","code":3,"message":"x"}':
+            self.check([self.write("backup.json", text)], {}, message="add --format json", code=1)
+        self.check([self.write("x.json", '{"key": "a", "value": "b", "db": {}}\n')], {"a": "b"},
+                   message="add --format json")
+
     def test_the_error_names_the_format(self):
         for name, text in (("env", "# c\n\nHOSTS=a,b,c\n"), ("env", 'export A="x"'), ("properties", "a.b = c,d"),
                            ("yaml", "a: b, c"),
@@ -225,6 +237,9 @@ class Formats(Case):
         file = self.write("keys", text)
         for words in ["--prefix", file], [file, "--prefix"], ["--prefix", "--if-absent", file], ["--prefix", "-"]:
             self.check(words, {"a": "1"}, text, "warning: --prefix is ignored")
+        file = self.write("x.env", "A=1")
+        for words in ["--prefix", file], [file, "--prefix"], ["--format=env", "--prefix"]:
+            self.check(words, {}, "A=1", "--prefix needs a value", 2)
 
     def test_variables_come_back_through_env(self):
         def variables(*options):
@@ -239,6 +254,8 @@ class Formats(Case):
         self.assertIn("env would change 3 of these variables, first TF_VAR_x in line 2", errors)
         self.assertEqual(variables("--allow", "TF_VAR_x"),
                          {"A": "1", "TF_VAR_x": "1", "TF_VAR_X": "1", "B": "2", "C": "3"})
+        errors = self.shell("import", "--format=env", "--dry-run", text="JAVA_OPTS=-ea")[2]
+        self.assertIn("env would change 1 of these variables, first JAVA_OPTS", errors)
         self.shell("import", "--format=env", "--prefix", "app", text="http_proxy=p")
         self.assertEqual(variables("--allow", "http_proxy"), {"http_proxy": "p"})
 
