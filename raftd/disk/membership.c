@@ -177,7 +177,8 @@ static void remove_from_sets(struct membership *membership, uint32_t position)
     uint32_t replacement = membership_replacement(membership, position);
     unsigned earlier = MEMBER_AT(position) - 1u, voters = 0;
     for (uint32_t i = 0; i < membership->count; i++)
-        voters |= membership->servers[i].voter ? MEMBER_AT(i) : 0;
+        if (membership->servers[i].voter)
+            voters |= MEMBER_AT(i);
     if (replacement < membership->count && membership->servers[position].voter)
         membership->replaces[replacement] &= (member_set)~voters;
     for (uint32_t i = position + 1; i < membership->count; i++) {
