@@ -14,7 +14,7 @@ static uint64_t longest_request_ms(const struct held_lock *lock)
 
 /* Sends a request whose repetition does no harm, even if its outcome is unknown. A silent
  * connection leaves time for another attempt. A slow name lookup would only begin again. Returns
- * the status, which is 503 if no server has answered, and 0 if none can be asked. */
+ * the status, which is 503 if no server has answered, and 0 if a retry would not help. */
 static long ask(const struct held_lock *lock, const char *method, const char *path,
                 uint64_t timeout_ms)
 {
@@ -31,7 +31,7 @@ static long ask(const struct held_lock *lock, const char *method, const char *pa
     enum client_result result = client_call(client, &request, &error);
     if (result == CLIENT_ANSWERED)
         return client->answer.status;
-    return result == CLIENT_FAILED ? 0 : 503;
+    return result == CLIENT_FAILED || result == CLIENT_FOREIGN ? 0 : 503;
 }
 
 static long ask_lease(struct held_lock *lock, const char *method, uint64_t timeout_ms)

@@ -56,10 +56,11 @@ def setUpModule() -> None:
 
 
 class Gate(Relay):
-    """Answers each request that begins with `refused` with 503, or not at all if it `is_silent`."""
+    """Answers each request that begins with `refused` with the status `code`, or not at all if it `is_silent`."""
 
     def __init__(self, stops_aging: bool) -> None:
         self.stops_aging, self.is_silent, self.refused, self.refusals = stops_aging, False, NOTHING, 0
+        self.code = 503
         self.has_paused = False  # a lease seems to have lost nearly all its time
         self.passed: list[bytes] = []
         self.clients: list[socket.socket] = []
@@ -80,7 +81,7 @@ class Gate(Relay):
                 else:
                     self.refusals += 1
                     if not self.is_silent:
-                        client.sendall(b"HTTP/1.1 503 No\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+                        client.sendall(b"HTTP/1.1 %d No\r\nConnection: close\r\nContent-Length: 0\r\n\r\n" % self.code)
 
     def disconnect(self) -> None:
         for client in self.clients:
@@ -470,6 +471,16 @@ class Options(Case):
         self.client.gate.is_silent, self.client.gate.refused = True, b"POST /locks/"
         status, output = self.client.run("--hold=1h", "--timeout=300ms")
         self.assertEqual((status, "may stay held for --hold" in output), (5, True), output)
+
+    def test_grant_that_has_expired_is_an_outage(self) -> None:
+        self.client.gate.code, self.client.gate.refused = 410, b"POST /locks/"
+        status, output = self.client.run("--conflict-exit-code=0")
+        self.assertEqual((status, "expired before the response arrived" in output), (5, True), output)
+
+    def test_release_is_not_retried_after_the_404_of_a_proxy(self) -> None:
+        self.client.gate.code, self.client.gate.refused = 404, b"DELETE /locks/|GET /kv"
+        status, output = self.client.run("--timeout=1h")
+        self.assertEqual((status, "cannot release the lock" in output), (0, True), output)
 
     def test_hold_of_a_script_does_not_apply_to_elect(self) -> None:
         subprocess.run([f"{BUILD}/conure-repl", "--server", self.client.gate.url, "--hold=1h"],
