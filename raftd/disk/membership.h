@@ -17,7 +17,8 @@
  * -      8    member id
  * -      2    etcd port
  * -      1    flags: 1 stays a learner, 2 https, 4 the next field exists
- * -      2    the members that it may replace; not 0, and only from MEMBERSHIP_REPLACES_SINCE on
+ * -      2    the members that it may replace, as a member_set; never 0, and only if version_min
+ *             is at least MEMBERSHIP_REPLACES_SINCE
  * -      -    former address (text); for an unstarted member, its Raft address */
 #pragma once
 

@@ -466,7 +466,8 @@ static bool promote_learner(struct changes *changes)
             continue;
         logger_info("promoted", "node_id=%s", changed.servers[i].id);
         (void)consensus_propose_members(consensus, &changed);
-        changes->replace_ms = 0; /* beside a dead voter, the new one enlarges the quorum */
+        /* A dead voter must be removed soon: until then, the quorum needs the new voter. */
+        changes->replace_ms = 0;
         return true;
     }
     return false;
