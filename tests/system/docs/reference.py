@@ -6,6 +6,7 @@ usage: reference.py SOURCE_ROOT BUILD
 - The man page of each program has every option, and every command of the shell, that its help shows.
 - The shell's --help fits a screen and names every command. Commands of conure-launch list their own flags first.
 - conuredb.yaml(5) and deploy/docs/configuration.md have every configuration key and its default.
+- deploy/docs/launch.md has a section for each command of conure-launch, whose tables list exactly its flags.
 - Every log event and metric in deploy/docs exists in the sources.
 - deploy/docs/limits.md lists exactly the labels of conure_limit_reached_total.
 """
@@ -87,6 +88,31 @@ def check_help(root, build):
             yield f"conure-launch {command} --help is not about that command"
 
 
+def flags_in(cells):
+    return set(re.findall(r"--[a-z][a-z-]*", " ".join(cells)))
+
+
+def check_launch(root, build):
+    """A command may have several sections, such as "restore" and "restore --follow"."""
+    page, overview = read(root, "deploy/docs/launch.md"), help_of(build, "conure-launch")
+    documented = {}
+    for command, section in re.findall(r"^### (\S+).*\n((?:(?!#).*\n)*)", page, re.M):
+        documented.setdefault(command, set()).update(flags_in(re.findall(r"^\| (`--.*?) \|", section, re.M)))
+    commands = set(re.findall(r"^  ([a-z][a-z-]+) ", overview, re.M))
+    for command in sorted(commands.symmetric_difference(documented)):
+        yield f"the command {command} is in only one of conure-launch --help and launch.md"
+    common = flags_in(re.findall(r"^  (--\S+)", overview.split("\nsettings of the node:")[0], re.M))
+    for flag in sorted(common - flags_in(re.findall(r"^\| (`--.*?) \|", page, re.M))):
+        yield f"launch.md: {flag} is missing"
+    for command in sorted(commands.intersection(documented)):
+        text = help_of(build, "conure-launch", f"{command} --help").split("\nsettings of the node:")[0]
+        # Commands that share their help mark a flag of only one of them, as in "--json  status: print ...".
+        rows = re.findall(r"^  (--[a-z-]+(?:, --[a-z-]+)*)(?: +([a-z-]+):)?", text, re.M)
+        flags = flags_in(names for names, owner in rows if owner == command or owner not in commands) - common
+        for flag in sorted(flags ^ documented[command]):
+            yield f"{flag} is in only one of conure-launch {command} --help and its section of launch.md"
+
+
 def check_names(root):
     sources = "".join(read(path) for folder in ("common", "storaged", "raftd", "httpd", "deploy")
                       for path in glob.glob(os.path.join(root, folder, "**", "*.c"), recursive=True))
@@ -111,6 +137,7 @@ def main():
     root, build = sys.argv[1:]
     keys = keys_of(help_of(build, "conure-httpd"))
     errors = [*check_keys(root, keys), *check_names(root), *check_limits(root), *check_help(root, build)]
+    errors += check_launch(root, build)
     for program in sorted(PAGES.keys() - {"conure-repl"}):
         errors += check_page(root, program, help_of(build, program), keys)
     print("\n".join(errors) or f"{len(keys)} keys, {len(PAGES)} man pages")
