@@ -91,8 +91,8 @@ static void set_refusal(const struct request *request, unsigned status, struct p
     answer_set_problem(request->front, status, NULL, problem);
     if (status == PROTO_STATUS_FORBIDDEN) {
         problem_set(problem, HTTP_FORBIDDEN,
-                    "the token '%s' lacks the right 'write' for all keys that this lease may have; "
-                    "nothing was changed",
+                    "the token '%s' lacks the permission 'write' for all keys that this lease may "
+                    "have; nothing was changed",
                     access_client_name(request));
         problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
     } else if (!request->token) {

@@ -323,7 +323,7 @@ static int check_salvage_token(const struct request *request, struct problem *pr
         return 0;
     return problem_set(
         problem, HTTP_CONFLICT,
-        "etcd's auth is disabled, so without this token, %s would get all rights. If "
+        "etcd's auth is disabled, so without this token, %s would get all permissions. If "
         "the cluster had tokens, create them first. If it had etcd's users, create "
         "them and run etcdctl auth enable. To delete it anyway, add --yes in "
         "conure-repl, or force=true to the query",

@@ -28,7 +28,7 @@ static const struct meaning {
     {"--author", "revert",
      "only keys that this client changed last, such as token:alice; implies --glob"},
     {"--if-absent", "put", "only if the key does not exist; otherwise the exit code is 4"},
-    {"--yes", "token", "delete the token salvage even if that gives clients all rights"},
+    {"--yes", "token", "delete the token salvage even if that gives clients all permissions"},
     {"--raw", "scan watch log revert", "do not escape the bytes of values"},
     {"--delete", "push", "also delete the keys that have no file"},
     {"--delete", "pull", "also delete the files that have no key"},

@@ -51,9 +51,9 @@ static void print_new(const struct advice *advice)
         if (entry->host[0])
             print_url(entry, ROSTER_HTTP);
         else if (entry->is_limited)
-            printf("client certificate with the rights of the token %s", entry->name);
+            printf("client certificate with the permissions of the token %s", entry->name);
         else
-            printf("client certificate with all rights on the etcd port");
+            printf("client certificate with all permissions on the etcd port");
         printf("\n");
     }
 }
@@ -77,13 +77,13 @@ static void print_rights(const struct roster *roster)
 {
     if (roster_needs_trust(roster))
         printf(
-            "\nBecause of --client, every certificate of this CA has all rights on the etcd port,\n"
-            "even one that names a limited token (etcd_trust_client_ca). The only exceptions are\n"
-            "those of --limited-client.\n");
+            "\nBecause of --client, every certificate of this CA has all permissions on the etcd\n"
+            "port, even one that names a limited token (etcd_trust_client_ca). The only\n"
+            "exceptions are those of --limited-client.\n");
     else if (roster->has_etcd && roster->has_mtls)
         printf(
-            "\nOn the etcd port, a certificate has the rights of the token that its common name\n"
-            "names, unless a node has etcd_trust_client_ca: true. For yours, run:\n"
+            "\nOn the etcd port, a certificate has the permissions of the token that its common\n"
+            "name names, unless a node has etcd_trust_client_ca: true. For yours, run:\n"
             "  conure-repl token create admin --all\n");
 }
 
@@ -140,9 +140,9 @@ static void print_changes(const struct buffer *changes)
     printf("\nThese files keep their other settings:\n%.*s", (int)changes->length,
            (const char *)changes->bytes);
     if (memmem(changes->bytes, changes->length, trust, strlen(trust)))
-        printf("Warning: with that, every certificate except a limited one has all rights on the\n"
-               "etcd port, because --client needs it. If you had turned it off, do so again, and\n"
-               "--remove those clients.\n");
+        printf("Warning: with that, every certificate except a limited one has all permissions on\n"
+               "the etcd port, because --client needs it. If you had turned it off, do so again,\n"
+               "and --remove those clients.\n");
 }
 
 /* Release 0.5 set the key without any --client, and it remains after the last one is removed. */
@@ -151,7 +151,7 @@ static void print_needless_trust(const struct advice *advice)
     static struct config config;
     const struct roster *roster = &advice->folders->roster;
     const char *title =
-        "\nWarning: there is no --client, but these files give every certificate all rights\n"
+        "\nWarning: there is no --client, but these files give every certificate all permissions\n"
         "on the etcd port. Unless you want that, set etcd_trust_client_ca: false in them\n"
         "and on the hosts, and run conure-launch reload there:\n";
     if (roster_needs_trust(roster))
@@ -226,7 +226,7 @@ void advice_created(const struct advice *advice)
     print_client(advice);
     printf(
         "\nKeep %s/admin secret, and back it up: it has the CA's key and a token with all "
-        "rights.\n"
+        "permissions.\n"
         "Do not import ca.pem into a browser: anyone with the key could then imitate any site.\n",
         directory);
     print_expiry(advice);
@@ -268,7 +268,8 @@ void advice_removed(const struct advice *advice)
     if (roster_count_nodes(&advice->folders->roster) < roster_count_nodes(advice->before))
         printf("A node remains a member until you run: conure-repl remove NAME\n");
     if (advice->before->has_mtls)
-        printf("A limited client keeps its rights until you run: conure-repl token delete NAME\n");
+        printf("A limited client keeps its permissions until you run: "
+               "conure-repl token delete NAME\n");
     print_edits(advice);
     print_not_revoked();
 }

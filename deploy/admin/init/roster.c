@@ -161,7 +161,8 @@ int roster_add_client(struct roster *roster, const char *name, struct error *err
 int roster_add_limited(struct roster *roster, const char *name, struct error *error)
 {
     if (!strcmp(name, ROSTER_TOKEN_ID))
-        return error_set(error, -EINVAL, "the token %s has all rights: use another name", name);
+        return error_set(error, -EINVAL, "the token %s has all permissions: use another name",
+                         name);
     int code = add(roster, name, strlen(name), error);
     if (!code)
         roster->has_mtls = roster->entries[roster->count - 1].is_limited = true;

@@ -556,7 +556,7 @@ int access_check_right(const struct request *request, uint8_t right, struct prob
     const struct rights *rights = access_rights(request);
     if (rights->is_root || (rights->others & right))
         return 0;
-    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the right '%s'",
+    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the permission '%s'",
                 access_client_name(request), right == TOKEN_TOKENS ? "tokens" : "cluster");
     problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
     return access_deny(request, problem);
@@ -623,7 +623,7 @@ int access_identify_limited(struct request *request, struct problem *problem)
     if (is_valid || access_is_public(request))
         return access_check_origin(request, problem);
     problem_set(problem, HTTP_FORBIDDEN, "this limited certificate needs a token '%.64s'%s", name,
-                found ? " without the right 'tokens'"
+                found ? " without the permission 'tokens'"
                       : ": create it with conure-repl token create");
     return access_deny(request, problem);
 }

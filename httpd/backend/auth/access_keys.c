@@ -23,7 +23,7 @@ static int refuse_keys(const struct request *request, uint8_t right, const char 
         which = all;
         which_bytes = sizeof(all) - 1;
     }
-    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the right '%s' for %.*s",
+    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the permission '%s' for %.*s",
                 access_client_name(request), right == TOKEN_READ ? "read" : "write",
                 (int)(which_bytes < 200 ? which_bytes : 200), which);
     problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;

@@ -64,7 +64,7 @@ class TokensTest(PageTest):
         self.browser.find("main tr", "app/<b>x")
         self.assertNotIn("secret", self.browser.find("main").text)
         self.browser.click("main tr button")
-        self.browser.find(".notice.error", "lacks the right 'write'")
+        self.browser.find(".notice.error", "lacks the permission 'write'")
 
         self.open_with(part, "#/changes")
         self.browser.find("main li", "app/color")

@@ -131,13 +131,13 @@ class TransferTest(EditorTest):
         self.addCleanup(self.repl, "token", "delete", "own")
         self.open_with(token, "#/keys/foreign/")
         self.browser.click("main button", "Export")
-        self.browser.find(".notice.error", "lacks the right 'read'")
+        self.browser.find(".notice.error", "lacks the permission 'read'")
         self.open_with(token, "#/keys/own/")
         self.browser.click("main button", "Export")
         self.browser.find(".notice", "Exported: 1 key")
         self.choose("own/", self.write("both.csv", "key,value\nown/a,2\nforeign/a,2\n"))
         self.browser.click("dialog button", "Keep the names")
-        self.browser.find(".notice.error", "lacks the right 'read' for foreign/a")
+        self.browser.find(".notice.error", "lacks the permission 'read' for foreign/a")
         self.assertEqual(self.repl("get", "own/a", "--raw"), "1")
 
 

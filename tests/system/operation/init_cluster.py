@@ -147,7 +147,7 @@ class Files(Case):
             self.run_program(*verify, "cluster/shop/client.pem")
             self.run_program(*verify, "-purpose", "sslclient", "cluster/shop/client.pem", code=2)
             self.run_program(*verify, "-purpose", "sslclient", "cluster/admin/client.pem", "cluster/n1/tls/node.pem")
-        self.refuse("cluster --add --limited-client initial", "has all rights")
+        self.refuse("cluster --add --limited-client initial", "has all permissions")
         self.refuse("cluster --add --client shop", "shop is taken")
         self.assertIn("token delete", self.init("--remove", "shop"))
 
@@ -416,7 +416,7 @@ class Running(Nodes):
         for words in "get payroll", "del payroll", "user add root:password":
             self.assertIn("PermissionDenied", self.etcdctl_as(files, words, code=1))
         for words in "get payroll", "put payroll 1", "token create mine --all":
-            self.assertIn("lacks the right", self.shell_as(client, words, code=1))
+            self.assertIn("lacks the permission", self.shell_as(client, words, code=1))
 
     def test_limited_client_beside_kubernetes(self):
         self.init(self.place("n1", "127.0.0.1"), "--client", "kube")
@@ -426,7 +426,7 @@ class Running(Nodes):
         self.assertNotRegex(advice, "kube-apiserver|Set these lines")
         self.expect_no_rights("shop", "needs a token 'shop'")
         self.shell("token", "create", "admin2", "--all")
-        self.expect_no_rights("admin2", "without the right 'tokens'")
+        self.expect_no_rights("admin2", "without the permission 'tokens'")
         self.shell(*re.search(r"conure-repl (token create shop .*) >", advice)[1].split())
         self.expect_only_its_prefix("shop")
         self.assertEqual(self.etcdctl("n1", "put", "payroll", "1"), "OK\n")
