@@ -2,10 +2,9 @@
 import pathlib
 import re
 import statistics
-from typing import Iterable, Iterator
+from typing import Iterator
 
 import chart
-import estimate
 import large_tables
 import method
 import verdict
@@ -54,7 +53,7 @@ def relist_table(rows: list[Row]) -> str:
     def line(row: Row) -> list[str]:
         names = ["p50_ms"] if row["workload"] == "list" else ["p50_ms", "p99_ms"]
         return [row["workload"], *(" / ".join(number(median(row, store, name)) for name in names) for store in STORES)]
-    return table(f"{title(rows[0])}; median / p99 in ms, each as the median of the rounds:",
+    return table(f"Latency in ms, as median / p99 ({title(rows[0])}). Each figure is the median of the rounds:",
                  ["request", "ConureDB", "etcd"], [*map(line, rows)])
 
 
@@ -84,27 +83,28 @@ def losses(run: Run) -> Iterator[list[str]]:
             yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
 
 
-def span(values: Iterable[float]) -> str:
-    _, low, high = method.spread([*values])
-    return f"{number(low)} to {number(high)}"
+def typical_ratios(run: Run) -> list[float]:
+    """For each setup of WARM, the median of its workloads."""
+    return [statistics.median(map(ratio, rows_of(run, setup))) for setup in WARM]
+
+
+def medians(run: Run) -> str:
+    cluster, small = map(number, typical_ratios(run))
+    lowest = number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))
+    return (f"In the median workload, ConureDB reaches {cluster} times etcd's throughput with three nodes, and {small} "
+            f"times with one node.\nThe lowest ratio of any measured workload, including those with large requests, "
+            f"is {lowest}.")
 
 
 def summary(run: Run) -> str:
     """The setup large may have its own run, with another etcd."""
     about = run["about"]
-    large, estimated = about.get("later", {}).get("large", about), large_tables.estimated_rows(run)
-    against = f" (etcd {large['etcd']})" * (large["etcd"] != about["etcd"])
-    cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
-    reads, writes = (span(estimate.ratio(row) for row in estimated if row["workload"].split(";")[0] in names)
-                     for names in (method.READS, method.WRITES))
-    return "\n".join([
-        f"Kubernetes' requests per second, as a multiple of etcd {about['etcd']}'s ([method]({PAGE})):\n",
-        f"- **Measured** on {about['machine'].split(' (')[0]}: {cluster} with three nodes and TLS, and {small} with "
-        f"one node, as the median of their workloads. The weakest of all, including large requests, has "
-        f"{number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))}."
-        f"{verdict.measured(run)}",
-        f"- **Estimated** for {estimate.CORES} cores, from CPU time{against}: {writes} for writes, and {reads} for "
-        f"reads.{verdict.estimated(run)}"])
+    large = about.get("later", {}).get("large", about)
+    against = f" against etcd {large['etcd']}" * (large["etcd"] != about["etcd"])
+    speed = verdict.speed(statistics.geometric_mean(typical_ratios(run)))
+    return (f"In [benchmarks with Kubernetes' requests]({PAGE}) on {about['machine'].split(' (')[0]}, ConureDB is "
+            f"{speed} etcd {about['etcd']}.{verdict.measured(run)}\n"
+            f"{verdict.estimated(run)}, according to an [estimate from CPU time]({PAGE}#large-machines){against}.")
 
 
 def versions(about: Row) -> str:
@@ -118,10 +118,11 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
                     for setup, its in about.get("later", {}).items())
     return {README: {"summary": summary(run)}, PAGE: {
         "run": f"{versions(about)}{later}"
-               f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s; for large "
-               f"machines, {options['large_rounds']} of {options['large_seconds']:g} s. The reboot has "
-               f"{options['cold_rounds']}. `{DATA}` has every round.",
+               f"Each workload runs for {options['rounds']} rounds of at least {options['seconds']:g} s. The workloads "
+               f"for large machines run for {options['large_rounds']} rounds of {options['large_seconds']:g} s, and "
+               f"the reboot for {options['cold_rounds']} rounds.\n`{DATA}` records every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
+        "medians": medians(run),
         "relist": relist_table(rows_of(run, "relist")),
         "estimate": large_tables.ratios(run),
         "reads": verdict.estimated_reads(run),

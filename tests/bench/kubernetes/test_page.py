@@ -180,7 +180,8 @@ class Writer(unittest.TestCase):
                      "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
                      "| get; 1 connection: requests per second | 5 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
             self.assertIn(text, files[page.TABLES])
-        self.assertRegex(files[page.README], r"etcd 3.5's .*\n\n- .* 2 cores: 3.00 with three .* 2.00 with .* 0.40\.")
+        self.assertIn("on 2 cores, ConureDB is about 2.4 times as fast as etcd 3.5.", files[page.README])
+        self.assertRegex(files[page.PAGE], r"3.00 times .* three nodes, and 2.00 times with one node.\n.* is 0.40\.")
         self.assertEqual(json.loads(files[page.DATA])["rows"], self.made_up["rows"])
         page.publish(self.made_up, self.root)
         self.assertEqual(self.files(), files)
@@ -202,16 +203,21 @@ class Writer(unittest.TestCase):
         *_, measured, guessed = page.summary(self.made_up).splitlines()
         self.assertEqual(measured.split("**")[-2], "etcd is faster at list (1 node); and one client's puts and single "
                          "gets (on one connection without TLS).")
-        self.assertEqual(guessed, "- **Estimated** for 8 cores, from CPU time: 3.00 to 3.00 for writes, and 0.75 to "
-                         "1.50 for reads. **etcd is then probably faster at single gets (with TLS).**")
+        self.assertRegex(guessed, r"^\*\*On 8 cores, etcd is probably faster at some reads\*\*, according to .*\)\.$")
         for name, us in ("one namespace", 20), ("get 500 KB", 30), ("compare-and-swap", 15.01):
             self.made_up["rows"].append(estimated(f"{name}; 1 connection", [(us, {"etcdd": us})],
                                                   [(80, {"writer": 15})]))
         self.made_up["about"]["later"] = {"large": self.made_up["about"] | {"etcd": "3.6"}}
-        self.assertRegex(page.summary(self.made_up), r"time \(etcd 3.6\): .* faster at single gets \(with TLS\); and "
-                         r"lists of pods and gets of 500 KB \(on one connection without TLS\).\*\*$")
+        self.assertRegex(page.summary(self.made_up), r"at some reads\*\*, .* against etcd 3.6\.$")
         self.assertIn("is 0.75 for single gets, 0.75 for lists of pods and 0.50 for gets of 500 KB.",
                       verdict.estimated_reads(self.made_up))
+        self.made_up["rows"].append(estimated("put with prev_kv; 1 connection", [(20, {"raftd": 20})],
+                                              [(80, {"apply": 15})]))
+        self.assertIn("at some reads and writes**", verdict.estimated(self.made_up))
+
+    def test_speed_in_words(self):
+        self.assertEqual([*map(verdict.speed, (0.7, 0.97, 1.8, 1.95, 2.2))], [
+            f"about {words}as fast as" for words in ("0.7 times ", "", "1.8 times ", "twice ", "2.2 times ")])
 
     def test_long_lists(self):
         self.assertIn("| list | 2.00 | 30.0 |\n| pod get | 2.00 / 2.00 | 30.0 / 30.0 |",
@@ -222,7 +228,8 @@ class Writer(unittest.TestCase):
 
     def test_no_losses(self):
         run = {"rows": [row("small", "get", [900] * 5)]}
-        self.assertEqual((verdict.measured(run), verdict.estimated(run)), ("", ""))
+        self.assertEqual(verdict.measured(run), "")
+        self.assertIn("ConureDB is probably at least as fast", verdict.estimated(run))
         self.assertIn("shows none", verdict.estimated_reads(run))
 
     def test_each_set_of_links_has_its_own_words(self):

@@ -68,9 +68,19 @@ def phrases(losses: Losses) -> list[str]:
     return [f"{listed(names)} ({words})" for words, names in groups.items()]
 
 
+def speed(value: float) -> str:
+    """A ratio in round words, which etcd's name must follow."""
+    factor = "" if abs(value - 1) < 0.05 else "twice " if abs(value - 2) < 0.15 else f"{value:.1f} times "
+    return f"about {factor}as fast as"
+
+
 def estimated(run: Run) -> str:
-    return in_bold("etcd is then probably faster at",
-                   phrases(by_workload(large_tables.estimated_rows(run), estimate.ratio)))
+    """The first clause of a sentence. The performance page has the details."""
+    lost = by_workload(large_tables.estimated_rows(run), estimate.ratio)
+    kinds = [kind for kind, names in (("reads", method.READS), ("writes", method.WRITES)) if lost.keys() & names]
+    if not kinds:
+        return f"On {estimate.CORES} cores, ConureDB is probably at least as fast as etcd"
+    return f"**On {estimate.CORES} cores, etcd is probably faster at some {listed(kinds)}**"
 
 
 def measured(run: Run) -> str:
@@ -89,4 +99,4 @@ def estimated_reads(run: Run) -> str:
              in by_workload(large_tables.estimated_rows(run), estimate.ratio).items() if workload in method.READS]
     if not worst:
         return "The [estimate](#large-machines) for eight cores shows none."
-    return f"At worst, the [estimated](#large-machines) share of etcd's throughput is {listed(worst)}."
+    return f"In the worst case, the [estimated](#large-machines) ratio to etcd's throughput is {listed(worst)}."
