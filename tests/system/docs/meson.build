@@ -42,6 +42,8 @@ test('docs_incidents_console', find_program('incidents.py'), suite: ['nightly', 
   args: incidents_args)
 test('docs_haproxy', find_program('haproxy.py'), suite: ['nightly', 'faults'], timeout: 600, depends: binaries,
   args: [meson.project_build_root()])
+test('docs_nginx', find_program('nginx.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root()])
 test('docs_autoscaling', find_program('examples.py'), suite: ['nightly', 'faults'], timeout: 600, depends: binaries,
   args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/autoscaling.md'])
 test('docs_move', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,

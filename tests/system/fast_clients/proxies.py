@@ -38,7 +38,7 @@ class Haproxy(Proxy):
 
 
 class Nginx(Proxy):
-    """As in the manual, proxy_pass has nginx's defaults: a new connection with HTTP/1.0 for each request."""
+    """proxy_pass has nginx's defaults: a new connection with HTTP/1.0 for each request."""
 
     def __init__(self, store):
         self.store = store
