@@ -16,6 +16,13 @@ static const struct roster_entry *first_node(const struct advice *advice, bool i
     return NULL;
 }
 
+/* Either all nodes have loopback addresses, or none has (roster_check). */
+static bool is_local(const struct advice *advice)
+{
+    const struct roster_entry *node = first_node(advice, true);
+    return node && config_is_loopback(node->host);
+}
+
 static void print_url(const struct roster_entry *node, enum roster_port port)
 {
     printf(strchr(node->host, ':') ? "https://[%s]:%u" : "https://%s:%u", node->host,
@@ -58,11 +65,30 @@ static void print_new(const struct advice *advice)
     }
 }
 
+static void print_local_start(const struct advice *advice)
+{
+    const struct roster *roster = &advice->folders->roster;
+    printf("\nStart each node on this machine, in a terminal of its own:\n");
+    for (unsigned i = 0; i < roster->count; i++)
+        if (roster->entries[i].host[0] && roster->entries[i].is_new)
+            printf("  conure-launch --config %s/%s/conuredb.yaml\n", advice->directory,
+                   roster->entries[i].name);
+    if (roster_count_nodes(roster) == 1) /* a machine has only one service */
+        printf("Or, with the package, start it as a service:\n"
+               "  sudo cp -rT %s/%s /etc/conuredb && sudo chown -R conuredb: /etc/conuredb\n"
+               "  sudo systemctl enable --now conuredb\n",
+               advice->directory, first_node(advice, true)->name);
+}
+
 static void print_start(const struct advice *advice)
 {
     const struct roster_entry *node = first_node(advice, false);
     if (!node)
         return;
+    if (is_local(advice)) {
+        print_local_start(advice);
+        return;
+    }
     printf("\nCopy each node's folder to its host, and start it there:\n  scp -r %s/%s",
            advice->directory, node->name);
     print_remote(node);
@@ -174,8 +200,11 @@ static void print_needless_trust(const struct advice *advice)
 static void print_edits(const struct advice *advice)
 {
     const struct roster *roster = &advice->folders->roster;
-    const char *title = "\nSet these lines in conuredb.yaml on the other hosts, and run "
-                        "conure-launch reload there:\n";
+    const char *title = is_local(advice)
+                            ? "\nSet these lines in conuredb.yaml of the other nodes, and run "
+                              "conure-launch reload\nwith --config for each of these files:\n"
+                            : "\nSet these lines in conuredb.yaml on the other hosts, and run "
+                              "conure-launch reload there:\n";
     for (unsigned i = 0; i < roster->count; i++) {
         const struct roster_entry *node = &roster->entries[i];
         struct buffer before = {0}, now = {0};
@@ -200,13 +229,20 @@ static void print_copy(const struct advice *advice)
 {
     const struct roster *roster = &advice->folders->roster;
     const struct roster_entry *node = first_node(advice, true);
-    printf("\nCopy the files in each node's tls to its host. No restart is needed:\n"
-           "  scp %s/%s/tls/*",
-           advice->directory, node->name);
-    print_remote(node);
-    printf("%s/tls/\nWith the package, continue there:\n"
-           "  sudo install -o conuredb -m 600 %s/tls/* /etc/conuredb/tls/\n",
-           node->name, node->name);
+    if (is_local(advice)) {
+        printf("\nNodes that run from their folders in %s use the new files without a restart.\n"
+               "If a node runs as the service, copy its files, for example:\n"
+               "  sudo install -o conuredb -m 600 %s/%s/tls/* /etc/conuredb/tls/\n",
+               advice->directory, advice->directory, node->name);
+    } else {
+        printf("\nCopy the files in each node's tls to its host. No restart is needed:\n"
+               "  scp %s/%s/tls/*",
+               advice->directory, node->name);
+        print_remote(node);
+        printf("%s/tls/\nWith the package, continue there:\n"
+               "  sudo install -o conuredb -m 600 %s/tls/* /etc/conuredb/tls/\n",
+               node->name, node->name);
+    }
     for (unsigned i = 0; i < roster->count; i++)
         if (!roster->entries[i].host[0])
             printf("Give the client %s the files in %s/%s.\n", roster->entries[i].name,

@@ -110,6 +110,31 @@ class Files(Case):
                       "bootstrap_quorum: all\n", config)
         self.assertNotIn("etcd_addr", config)
 
+    def test_local_nodes_start_from_their_folders(self):
+        for host in "127.0.0.1", "127.0.0.2", "localhost", "LocalHost", "[::1]":
+            with self.subTest(host):
+                shutil.rmtree(self.cluster, ignore_errors=True)
+                for words, started in ((f"a={host}:1:2:8 b=127.0.0.1:3:4 --client kube", "ab"),
+                                       (f"--add c={host}:5:6:7", "c"), ("--replace a", "a"), ("--remove b", ""),
+                                       ("--new-ca", ""), ("--renew", ""), ("--drop-old-ca", "")):
+                    advice = self.init(*words.split())
+                    self.assertNotRegex(advice, "scp|its host|other hosts|systemctl")
+                    self.assertEqual(re.findall(r"conure-launch --config (.*)", advice),
+                                     [f"cluster/{name}/conuredb.yaml" for name in started])
+                self.assertIn(" cluster/a/tls/* /etc/conuredb/tls/", advice)
+
+    def test_single_local_node_can_be_the_service(self):
+        self.assertIn("sudo cp -rT cluster/a /etc/conuredb", self.init("a=localhost"))
+
+    def test_remote_nodes_are_copied(self):
+        self.refuse("cluster a=127.0.0.1 b=10.0.0.2", "loopback addresses for all nodes or for none")
+        self.init("a=127.0.0.1")
+        self.refuse("cluster --add b=10.0.0.2", "loopback addresses for all nodes or for none")
+        self.assertIn("  scp -r cluster/a 10.0.0.1:\n  conure-launch --config a/conuredb.yaml\n",
+                      self.init("--replace", "a=10.0.0.1"))
+        self.assertIn("on the other hosts", self.init("--add", "b=10.0.0.2"))
+        self.assertIn("  scp cluster/a/tls/* 10.0.0.1:a/tls/\n", self.init("--renew"))
+
     def test_only_a_client_makes_nodes_trust_the_ca(self):
         for flags in "", "--etcd", "--mtls", "--etcd --mtls", "--client kube", "--etcd --mtls --client kube":
             with self.subTest(flags):
