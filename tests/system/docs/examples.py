@@ -39,6 +39,7 @@ EXPECTED_LIMITS = {"limits.md": ["request_size"]}  # that the examples of a page
 PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
 EVENT = re.compile(r" *<!-- test: (.*) -->")
 FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B)?"
+DURATION = r"\b(?:\d[\d.]*(?:ms|[smhd]))+\b"
 Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
 
 
@@ -88,7 +89,9 @@ def without_figures(text):
 
 
 def matches_varying(expected, printed):
-    return matches(without_figures(expected), without_figures(printed))
+    texts = expected, printed
+    without_units = [re.sub(DURATION, "0", text) for text in texts]  # 900ms may be 1m5s
+    return any(matches(*map(without_figures, pair)) for pair in (texts, without_units))
 
 
 def comparison_of(text):
