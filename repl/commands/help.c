@@ -12,43 +12,53 @@
 static const struct meaning {
     const char *option, *commands, *help;
 } meanings[] = {
-    {"--at", "get scan du export pull", "read the state at " OPTIONS_MOMENT},
-    {"--at", "watch", "begin at " OPTIONS_MOMENT},
-    {"--at", "diff", "compare the current value with that at " OPTIONS_MOMENT},
+    {"--at", "get scan du export pull", "read the data as it was at " OPTIONS_MOMENT},
+    {"--at", "watch", "start with past changes, from " OPTIONS_MOMENT},
+    {"--at", "diff", "compare the current value with the value at " OPTIONS_MOMENT},
     {"--at", "revert", "restore the state at " OPTIONS_MOMENT},
     {"--since", "log", "with --prefix or --glob: list the changes since " OPTIONS_MOMENT},
     {"--limit", "du", "show the N largest folders (default 20)"},
     {"--limit", "log", "list only the newest N changes"},
-    {"--delimiter", "du", "the names of folders end with TEXT (default: a slash or a colon)"},
+    {"--delimiter", "du", "the separator that ends a folder's name (default: a slash or a colon)"},
     {"--authors", "log", "show who made each change (the default on a terminal)"},
     {"--ttl", "put", "delete the key after this time, unless it is written again (default: never)"},
-    {"--ttl", "lock elect", "release the lock this long after its owner has died (default 10s)"},
+    {"--ttl", "lock elect",
+     "if this client dies, the lock is released after this time (default 10s)"},
     {"--prefix", "scan watch du export locks", "has no effect: the operand is always a prefix"},
-    {"--prefix", "import", "followed by a PREFIX, such as app/: store the keys in that folder"},
+    {"--prefix", "import", "store the keys in a folder, as in \"--prefix app/\""},
     {"--author", "revert",
-     "only keys that this client changed last, such as token:alice; implies --glob"},
-    {"--if-absent", "put", "only if the key does not exist; otherwise the exit code is 4"},
-    {"--yes", "token", "delete the token salvage even if that gives clients all permissions"},
-    {"--raw", "scan watch log revert", "do not escape the bytes of values"},
-    {"--delete", "push", "also delete the keys that have no file"},
-    {"--delete", "pull", "also delete the files that have no key"},
+     "restore only keys whose last change was made by this client, such as token:alice; "
+     "implies --glob"},
+    {"--deleted", "log", "list only deletions; implies --glob"},
+    {"--deleted", "revert",
+     "restore only keys that existed at the --at moment and no longer exist; implies --glob"},
+    {"--if-absent", "put", "write only if the key does not exist; otherwise exit with 4"},
+    {"--yes", "token",
+     "delete the token named \"salvage\" without asking, even if clients then have full "
+     "access without a token"},
+    {"--raw", "scan watch log revert", "print values unchanged, without escaping any bytes"},
+    {"--delete", "push", "also delete the keys under PREFIX for which DIR contains no file"},
+    {"--delete", "pull", "also delete the files in DIR for which no key exists"},
     {"--watch", "env", "restart the program when its variables change"},
 };
 
 static const struct variable {
     const char *name, *help;
 } variables[] = {
-    {"CONURE_SETTINGS", "the default of --settings"},
-    {"CONURE_SERVER", "the default of --server"},
+    {"CONURE_SETTINGS", "the default for --settings"},
+    {"CONURE_SERVER", "the default for --server"},
     {"CONURE_TOKEN", "the access token, unless --token-file is given"},
-    {"CONURE_CACERT", "the default of --cacert"},
-    {"CONURE_CLIENT_CERT", "the default of --cert"},
-    {"CONURE_CLIENT_KEY", "the default of --key"},
-    {"XDG_CONFIG_HOME", "contains the settings file conure/shell.yaml (default ~/.config)"},
-    {"XDG_STATE_HOME", "contains the history of commands in conure/ (default ~/.local/state)"},
-    {"NO_COLOR", "if it is not empty, errors are not shown in red"},
-    {"CONURE_FENCE", "set for the program of lock and elect: the fencing token"},
-    {"CONURE_NEW", "set for the command of pull --check: the folder with the new files"},
+    {"CONURE_CACERT", "the default for --cacert"},
+    {"CONURE_CLIENT_CERT", "the default for --cert"},
+    {"CONURE_CLIENT_KEY", "the default for --key"},
+    {"XDG_CONFIG_HOME",
+     "the directory that contains the settings file conure/shell.yaml (default ~/.config)"},
+    {"XDG_STATE_HOME",
+     "the directory whose subfolder conure/ stores the commands that you have typed (default "
+     "~/.local/state)"},
+    {"NO_COLOR", "if set to any text, errors are not shown in red"},
+    {"CONURE_FENCE", "the fencing token, which lock and elect pass to the program that they run"},
+    {"CONURE_NEW", "the folder with the new files, which pull passes to the --check command"},
 };
 
 /* Appends the line that begins at `text`, and returns the next one. */

@@ -2,6 +2,9 @@
 """Checks that deploy/docs/shell.md is what the help of conure-repl yields, or writes it.
 
 usage: shell_page.py BUILD [--write]
+
+shell_page.txt contains the prose around the help: first the page's template, and then, after each line "== COMMAND",
+the details that follow the help of that command.
 """
 import collections
 import difflib
@@ -11,51 +14,9 @@ import sys
 from pathlib import Path
 
 PAGE = Path(__file__).resolve().parents[3] / "deploy/docs/shell.md"
-TEMPLATE = """# Shell reference
-
-<!-- Generated from the shell's help by tests/system/docs/shell_page.py. Do not edit it. -->
-
-`conure-repl COMMAND` runs one command. Without a command, the shell is interactive on a terminal, where Tab completes
-and lists commands, options and keys. Otherwise it runs a script from standard input, with one command in each line.
-On a terminal, `status` ends with a summary, and `help` fits on one screen; `help commands` shows everything.
-[The tour](tour.md) has examples, and [`man conure-repl`](../man/conure-repl.1) has the detailed rules of each command.
-
-{index}
-
-All commands share the [general options](#general-options), [variables](#environment-variables),
-[quoting rules](#quoting) and [exit codes](#exit-codes). Many take these options:
-
-{common}
-
-{commands}
-
-## General options
-
-Options may precede or follow a command. Put `--` before a key or value that looks like an option.
-
-{options}
-
-## Environment variables
-
-Options override variables, which override the settings file. The file's CA and token apply only to the servers that
-it lists, so for another `--server`, such as a load balancer, give them as options.
-
-{variables}
-
-## Quoting
-
-These rules apply at the prompt and in scripts. Operands on the command line are used unchanged unless `-e` is given.
-
-{quoting}
-
-## Exit codes
-
-{codes}
-
-{scripts} `lock`, `elect`, `env` and `pull` pass on the exit code
-of the program that they run.
-"""
-CODE = re.compile(r"""(?<![\w-])((?:get |pull )?--[a-z][a-z-]*|-x\b|\$?CONURE_\w+|'[^' ][^']*'|"[^"]*"|\\(?:xNN|.)|\*"""
+TEMPLATE, *SECTIONS = re.split(r"\n== (\S+)\n", Path(__file__).with_suffix(".txt").read_text())
+DETAILS = dict(zip(SECTIONS[::2], SECTIONS[1::2]))
+CODE = re.compile(r"""(?<![\w-])((?:get )?--[a-z][a-z-]*|-x\b|\$?CONURE_\w+|'[^' ][^']*'|"[^"]*"|\\(?:xNN|.)|\*"""
                   r"""|(?:~|http:)/[\w./:]+)""")
 
 
@@ -72,7 +33,7 @@ def rows(text):
 
 
 def markdown(text):
-    return re.sub(r'`"(\w[^"]*)"`', r"`\1`", CODE.sub(r"`\1`", text))
+    return re.sub(r'`"([\w-][^"]*)"`', r"`\1`", CODE.sub(r"`\1`", text))
 
 
 def table(title, pairs):
@@ -92,11 +53,12 @@ def common_options(helps):
 def describe(name, help_rows, aliases, common):
     (usage, meaning), *options = help_rows
     others = " or ".join(f"`{alias}`" for alias in re.findall(rf"(\w+) \({name}\)", aliases))
-    text = f"### {name}\n\n`{usage}`: {markdown(meaning)}." + (f" You can also type {others}." if others else "")
-    if shared := [f"`{option[0].split()[0]}`" for option in options if option in common]:
-        text += f" It takes {', '.join(shared)}."
+    summary = f"`{usage}`: {markdown(meaning)}." + (f" You can also type {others}." if others else "")
     own = [option for option in options if option not in common and not option[1].startswith("has no effect")]
-    return text + ("\n\n" + table("option", own) if own else "")
+    shared = ", ".join(f"`{option[0].split()[0]}`" for option in options if option in common)
+    return "\n\n".join(filter(None, [f"### {name}", summary, DETAILS.get(name, "").strip(),
+                                     own and table("option", own),
+                                     shared and f"[Shared options](#shared-options): {shared}."]))
 
 
 def generate():
@@ -104,6 +66,7 @@ def generate():
     subjects = {subject: [usage.split()[0] for usage, _ in rows(lines)]
                 for subject, lines in re.findall(r"^(\w.*):\n((?:  .*\n?)+)", listing, re.M)}
     helps = {name: rows(shell("help", name)) for names in subjects.values() for name in names}
+    assert DETAILS.keys() <= helps.keys(), f"unknown commands: {DETAILS.keys() - helps.keys()}"
     common = common_options(helps)
     index, sections = ["| subject | commands |\n|---|---|"], []
     for subject, names in subjects.items():
