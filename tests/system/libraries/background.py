@@ -82,29 +82,31 @@ class Tokens(Secure):
 
 
 class Renewals(Secure):
-    def serve(self, failure, is_lasting=False):
-        """The first two renewals get the failure, or all if `is_lasting`."""
+    def lease_with(self, failure, ttl, is_lasting=False):
+        """Returns a client with a lease. The first two renewals in the background get the failure, or all if
+        `is_lasting`. After a slow grant, `lease` itself renews the lease, and that renewal succeeds."""
         def respond(request):
-            if request.command == "POST" and "/leases/" in request.path:
+            if is_granted and request.command == "POST" and "/leases/" in request.path:
                 self.renewals += 1
                 if self.renewals <= 2 or is_lasting:
                     return failure
             return 200, {}, b'{"id":2,"ttl_s":5}'
-        self.renewals = 0
-        return self.driver(self.server(respond))
+        self.renewals, is_granted = 0, False
+        db = self.driver(self.server(respond))
+        db.lease(ttl=ttl)
+        is_granted = True
+        return db
 
     def test_passing_failure_is_logged_once(self):
         for failure in (500, {}), (400, {}):
-            db = self.serve(failure)
-            db.lease(ttl=5)
+            db = self.lease_with(failure, ttl=5)
             wait_for("the renewals go on", lambda: self.renewals > 3)
             db.check()
             db.close()
             self.assertEqual(db.end().count("cannot renew the lease 2"), 1)
 
     def test_lasting_refusal_ends_the_wait(self):
-        db = self.serve((400, {}), is_lasting=True)
-        db.lease(ttl=2)
+        db = self.lease_with((400, {}), ttl=2, is_lasting=True)
         db.wait_for_lease()
         with self.raises("LockLost"):
             db.check()
