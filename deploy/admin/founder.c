@@ -168,6 +168,6 @@ int founder_check_rivals(const struct formation_own *own, struct error *error)
         "%.100s belongs to a cluster with data, and this would create a second one: "
         "nothing was changed. To join that cluster, start this node with an empty "
         "data_dir. To replace it, first stop all its nodes, and move their data aside. "
-        "For a separate cluster, use other seeds, or --force (not for a move)",
+        "For a separate cluster, use other seeds, or --force (not for a migration)",
         seed);
 }

@@ -86,10 +86,11 @@ static int check_undone_move(const struct config *config, struct error *error)
     (void)snprintf(path, sizeof(path), "%s/" DATADIR_UNDONE_PATH, config->data_dir);
     if (!file_is_present(path) || staging_has_data_in(config->data_dir))
         return 0;
-    return error_set(error, -EPROTO,
-                     "the move to this node was undone, so etcd has the data, and needs its ports. "
-                     "Disable this service, or move again. To start without data, delete %.200s",
-                     path);
+    return error_set(
+        error, -EPROTO,
+        "the migration to this node was undone, so etcd has the data, and needs its ports. "
+        "Disable this service, or migrate again. To start without data, delete %.200s",
+        path);
 }
 
 int elsewhere_check(const struct config *config, struct error *error)

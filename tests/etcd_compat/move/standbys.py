@@ -176,7 +176,7 @@ class AfterTheStop(Case):
         command = self.stores.move("--yes", stop=f"{STOP}; {hang}")
         self.assertNotIn("one copy", self.check(command, MOVED, "n2: etcd is gone, but --stop has not ended"))
         self.check_moved()
-        output = self.check(self.stores.move("--yes"), UNCHANGED, "the move is complete")
+        output = self.check(self.stores.move("--yes"), UNCHANGED, "the migration is complete")
         self.assertNotRegex(output, "rename|another address")
 
         for node in self.nodes:
@@ -213,7 +213,7 @@ class AfterTheStop(Case):
         self.assertEqual(self.copies(), ["n2"])
         self.etcd.kill(0)  # as at a boot, at which the node's service may be first
         self.assertNotEqual(first.spawn().child.wait(PATIENCE_S), 0)
-        self.assertIn("the move to this node was undone", first.output())
+        self.assertIn("the migration to this node was undone", first.output())
         self.stores.start_etcd()
         self.give_away(self.nodes[2].data, NOBODY)
         self.undo(command, 0, "copies of the data were removed", "etcd has no fence")
@@ -278,7 +278,7 @@ class Slow(Case):
 
     def test_stop_misses_one(self) -> None:
         command = self.stores.move("--yes", stop=f"[ {{name}} != n2 ] && {STOP}")
-        self.check(command, ETCD_IS_DOWN, "To complete the move instead, stop all members of etcd")
+        self.check(command, ETCD_IS_DOWN, "To complete the migration instead, stop all members of etcd")
         self.etcd.kill(2)
         self.stores.start_nodes()
         self.check_moved()

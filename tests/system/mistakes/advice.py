@@ -47,7 +47,7 @@ INSTRUCTIONS = [
     step("Give etcd's CA with --cacert|Use the credentials of a user with the role root"),
     step("localhost.*name others with --server or CONURE_SETTINGS|use --cert and --key"),
     step("--standby is empty: name a command"),
-    step("File exists; use that secret|the move is complete, so leave it running|there is no process"),
+    step("File exists; use that secret|the migration is complete, so leave it running|there is no process"),
     step("stop the one that is replaced"),
     step("restore a backup", goals="restore|moment"),
     step("run conure-launch recover on the most recent one", goals="recover"),

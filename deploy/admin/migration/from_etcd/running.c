@@ -137,10 +137,11 @@ int running_read(int pid, struct settings *settings, struct error *error)
     if (!code)
         code = read_list(pid, "environ", 0, &variables);
     if (code == -ENOENT || code == -ESRCH)
-        (void)error_set(error, code,
-                        "there is no process %d; start etcd unless it has been moved, or name its "
-                        "configuration file",
-                        pid);
+        (void)error_set(
+            error, code,
+            "there is no process %d; start etcd unless it has been migrated, or name its "
+            "configuration file",
+            pid);
     else if (code)
         (void)error_set_errno(error, code, "only root and etcd's user can read process %d", pid);
     else

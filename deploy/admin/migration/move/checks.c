@@ -166,7 +166,7 @@ static int check_alarms(struct checks *checks)
         return code;
     for (size_t i = 0; i < list.alarms_count; i++)
         if (fence_is_of_a_move(&list.alarms[i]))
-            PROBLEM("etcd has the fence of another move" THEN
+            PROBLEM("etcd has the fence of another migration" THEN
                     "If that was killed, run its command with --undo.");
         else
             PROBLEM("etcd has the alarm %s" THEN "Remove the cause." RUN "etcdctl alarm disarm",
@@ -307,10 +307,11 @@ static int check_pause(struct checks *checks)
             "wait until that node has copied all data" THEN
             "Use --standby, or first list all members in --etcd-servers of each API server.");
     if (checks->has_logins)
-        finding_warning("logins with a password end with the move. Patroni does not always log in "
-                        "again in time, and then demotes its primary" THEN
-                        "If it uses etcd, run patronictl pause --wait now, and patronictl resume "
-                        "--wait after the move.");
+        finding_warning(
+            "logins with a password end with the migration. Patroni does not always log in "
+            "again in time, and then demotes its primary" THEN
+            "If it uses etcd, run patronictl pause --wait now, and patronictl resume "
+            "--wait after the migration.");
     return 0;
 }
 

@@ -64,10 +64,11 @@ static void report_data(const struct node *node)
                 "If it is left from a rehearsal, rename the directory.",
                 data_dir);
     else
-        PROBLEM("%s contains the data of a node, which may be the only current data" THEN
-                "Keep it. If an earlier move did not end, run its command with --undo, which says "
-                "how to go on.",
-                data_dir);
+        PROBLEM(
+            "%s contains the data of a node, which may be the only current data" THEN
+            "Keep it. If an earlier migration did not end, run its command with --undo, which says "
+            "how to go on.",
+            data_dir);
 }
 
 static uid_t owner_of(const char *path)
@@ -162,10 +163,10 @@ static void check_data_dir(const struct node *node)
     if (code)
         PROBLEM("%s", error.text);
     else if (exists && datadir_lock_owner("standby"))
-        PROBLEM("another move is using %s" THEN "Let it end first.", data_dir);
+        PROBLEM("another migration is using %s" THEN "Let it end first.", data_dir);
     else if (exists && datadir_lock_owner("launch"))
         PROBLEM("a node is running in %s" THEN
-                "If it has taken over from etcd, the move is complete, so leave it running. "
+                "If it has taken over from etcd, the migration is complete, so leave it running. "
                 "If not, stop it.",
                 data_dir);
     else if (exists && staging_has_data())
@@ -181,11 +182,11 @@ static void check_space(const struct node *node)
     if (code)
         PROBLEM("cannot find the free space: %s", strerror(-code));
     else if (free_bytes < needed)
-        PROBLEM("%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
+        PROBLEM("%" PRIu64 " MiB are free, and the migration needs %" PRIu64 THEN
                 "Free some, or compact and defragment etcd.",
                 free_bytes / MIB, needed / MIB);
     else
-        finding_ok("%" PRIu64 " MiB are free, and the move needs %" PRIu64, free_bytes / MIB,
+        finding_ok("%" PRIu64 " MiB are free, and the migration needs %" PRIu64, free_bytes / MIB,
                    needed / MIB);
 }
 

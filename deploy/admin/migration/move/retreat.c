@@ -75,13 +75,13 @@ static int leave_moved(const struct move *move)
 static int leave_fenced(const struct move *move)
 {
     if (move->stage == STAGE_COMMITTED)
-        printf("The verified data is kept. To complete the move instead, stop all members of etcd, "
-               "and then start the nodes.\n");
+        printf("The verified data is kept. To complete the migration instead, stop all members of "
+               "etcd, and then start the nodes.\n");
     if (move->has_run_stop)
         printf("If --stop has left something that keeps etcd from starting, remove that first.\n");
     print_escaped(
         stdout,
-        "Nothing was moved, but etcd may be stopped or fenced. Start its members, and run: %s\n",
+        "Nothing was migrated, but etcd may be stopped or fenced. Start its members, and run: %s\n",
         (const char *)move->undo.bytes);
     return EXIT_CODE_FENCED;
 }
@@ -157,7 +157,7 @@ static int require_majority(struct move *move, unsigned count)
                      "served: %s",
                      count, move->plan.copies,
                      move->crew.count < move->plan.copies
-                         ? "add the --standby of the move"
+                         ? "add the --standby of the migration"
                          : "let --standby reach most of them, with their data directories");
 }
 
@@ -230,7 +230,8 @@ static int gather(struct move *move)
     code = datadir_visit(move->config->data_dir, &move->error);
     pid_t owner = code ? 0 : datadir_lock_owner("move");
     if (owner)
-        return error_set(&move->error, -EBUSY, "the move is still running, with pid %d", owner);
+        return error_set(&move->error, -EBUSY, "the migration is still running, with pid %d",
+                         owner);
     return code && code != -ENOENT ? code : retreat_describe(move);
 }
 
@@ -254,7 +255,7 @@ int retreat_undo(struct move *move)
     if (move->stage == STAGE_COMMITTED && is_etcd_gone(&move->source)) {
         printf(
             "No node has served, and etcd does not run at the addresses of --follow. To complete "
-            "the move, first stop any other member of etcd.\n");
+            "the migration, first stop any other member of etcd.\n");
         return leave_moved(move);
     }
     code = code ? code : discard_and_lift(move);
@@ -263,8 +264,9 @@ int retreat_undo(struct move *move)
         return move->stage >= STAGE_STARTING ? leave_moved(move) : leave_fenced(move);
     }
     if (move->lifted.has_other)
-        return fail(EXIT_CODE_FENCED, "etcd has the fence of a move into another data directory: "
-                                      "run --undo with that one");
+        return fail(EXIT_CODE_FENCED,
+                    "etcd has the fence of a migration into another data directory: "
+                    "run --undo with that one");
     printf(move->lifted.was_raised ? "The fence is lifted: etcd accepts writes.\n"
                                    : "etcd has no fence of this node.\n");
     return EXIT_CODE_OK;
