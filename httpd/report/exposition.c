@@ -42,9 +42,9 @@ static const struct figure raft_figures[] = {
     {"conure_raft_durable_index", "Last entry that is in the data file on disk.",
      AT(raft_status, durable_index)},
     {"conure_raft_last_snapshot_index",
-     "Last entry that was removed from the log because the data file has it.",
+     "Last entry that was removed from the log because the data file contains its changes.",
      AT(raft_status, last_snapshot_index)},
-    {"conure_raft_configuration_index", "Entry with the current members of the cluster.",
+    {"conure_raft_configuration_index", "Entry with the latest change of membership.",
      AT(raft_status, configuration_index)},
     {"conure_raft_log_bytes", "Size of the log files.", AT(raft_status, log_bytes)},
     {"conure_raft_log_syncs_total", "How often the log was synced to disk.",
@@ -55,11 +55,11 @@ static const struct figure raft_figures[] = {
      "Time since the last message of the leader; 0 on the leader.",
      AT(raft_status, last_contact_ms), 1000},
     {"conure_raft_state_hash_mismatch_index",
-     "Index at which the data of this node differs from that of a quorum, or without one from "
-     "another member's; 0: no difference.",
+     "Entry at which this node's data differs from that of a quorum, or from another member's if "
+     "no quorum agrees; 0 if there is no difference.",
      AT(raft_status, diverged_index)},
     {"conure_raft_state_hash_mismatches_total",
-     "How often this node found that another one differs from a quorum.",
+     "How often this node found that another member's data differs from that of a quorum.",
      AT(raft_status, state_differences)},
     {"conure_scrub_timestamp_seconds", "When the last scrub of this node ended; 0: never.",
      AT(raft_status, scrubbed_ms), 1000},
@@ -94,11 +94,12 @@ static const struct figure peer_figures[] = {
 
 static const struct figure snapshot_figures[] = {
     {"conure_raft_snapshot_received_bytes",
-     "Size of the current snapshot so far; 0, with an empty label, if none is under way.",
+     "Bytes of the current snapshot that have arrived. If no snapshot is being sent, the value is "
+     "0 and the label is empty.",
      AT(snapshot_progress, bytes)},
     {"conure_raft_snapshot_received_keys", "Keys of the current snapshot that have arrived.",
      AT(snapshot_progress, keys)},
-    {"conure_raft_snapshot_keys", "All keys of the current snapshot.",
+    {"conure_raft_snapshot_keys", "Total number of keys in the current snapshot.",
      AT(snapshot_progress, keys_total)},
     {"conure_raft_snapshot_idle_seconds",
      "Time since a chunk of the current snapshot has arrived; it also grows during the "
@@ -121,7 +122,7 @@ static const struct figure store_figures[] = {
      AT(store_status, history_bytes)},
     {"conure_store_oldest_revision", "Oldest revision that can still be read.",
      AT(store_status, oldest_revision)},
-    {"conure_store_quota_bytes", "The setting quota; 0: there is none.",
+    {"conure_store_quota_bytes", "The configured quota, or 0 if none is set.",
      AT(store_status, quota.bytes)},
 };
 
@@ -143,7 +144,7 @@ static const struct figure archive_figures[] = {
     {"conure_backup_healthy", "0 if the continuous backup is not complete.",
      AT(archive_status, is_healthy)},
     {"conure_backup_last_index", "Last entry in the continuous backup.", AT(archive_status, index)},
-    {"conure_backup_timestamp_seconds", "Until when the continuous backup is complete.",
+    {"conure_backup_timestamp_seconds", "Time up to which the backup contains all changes.",
      AT(archive_status, time_ms), 1000},
 };
 
@@ -175,7 +176,7 @@ static const struct figure own_figures[] = {
 #define DAEMONS_COUNT 4u
 
 static const struct figure process_figures[] = {
-    {"conure_daemon_restarts_total", "How often the daemon ended by itself and was started again.",
+    {"conure_daemon_restarts_total", "Restarts after the daemon exited unexpectedly.",
      AT(process, restarts)},
     {"conure_daemon_memory_bytes", "Memory of the daemon.", AT(process, memory_bytes)},
     {"conure_daemon_cpu_seconds_total", "CPU time of the daemon.", AT(process, cpu_us), 1000000},
@@ -437,11 +438,10 @@ static void put_outcomes(struct buffer *into, const struct totals *totals, bool 
 
 static void put_clients(struct buffer *into, const struct totals *totals)
 {
-    put_outcomes(
-        into, totals, false, "conure_client_requests_total",
-        "Requests for keys, leases and locks, by whether the node has served or failed them.");
+    put_outcomes(into, totals, false, "conure_client_requests_total",
+                 "Requests for keys, leases and locks, by outcome: served, failed or sent_away.");
     put_outcomes(into, totals, true, "conure_client_writes_total",
-                 "The writes among the requests for keys, leases and locks, without renewals.");
+                 "Requests that write keys, leases or locks, except renewals of leases.");
     put_head(into, "conure_http_requests_total", "Requests that were answered.");
     put_routes(into, totals, put_answers);
     buffer_printf(into, "# HELP conure_http_request_duration_seconds "
@@ -465,7 +465,7 @@ static void put_expiring(struct buffer *into, bool has_names)
     static const char name[] = "conure_client_certificate_expires_timestamp_seconds";
     struct expiring_client clients[HTTPD_EXPIRING_MAX];
     unsigned count = expiring_list(clients);
-    put_head(into, name, "When a client's certificate expires, if it is in use and that is soon.");
+    put_head(into, name, "Expiry time of each client certificate in use that expires soon.");
     for (unsigned i = 0; i < count; i++) {
         char address[INET6_ADDRSTRLEN];
         if (has_names)

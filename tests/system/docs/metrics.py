@@ -48,12 +48,13 @@ TEXT = """\
 Each node serves `/metrics` in the text format of Prometheus: ConureDB's own metrics on `http_addr`, and
 [metrics with etcd's names](#etcd-port) on `etcd_addr`. [Monitoring](monitoring.md) shows how to scrape them.
 
-While raftd or storaged is down, the metrics that come from it are absent, so alert on `conure_daemon_up` too.
+While raftd or storaged is down, the metrics that this daemon supplies are absent, so alert on `conure_daemon_up` too.
+An *entry* is an entry of the Raft log; a metric that names an entry contains the index of that entry.
 A histogram consists of the usual series with the suffixes `_bucket`, `_sum` and `_count`.
 
 ## HTTP port
 
-Requests to the etcd port are counted here too, with the label `daemon="etcdd"`; other requests lack that label. The
+Requests to the etcd port are counted here too, with the label `daemon="etcdd"`. HTTP requests lack that label. The
 [limits page](limits.md) explains the values of the label `limit`. The name and address of a client with an expiring
 certificate are shown only to a token that may read all keys.
 
@@ -140,7 +141,7 @@ def table(head, rows):
 
 def table_of_metrics(metrics):
     def row(name, metric):
-        note = f" It needs the setting `{needed_setting(name)}`." if needed_setting(name) else ""
+        note = f" Present only with `{needed_setting(name)}`." if needed_setting(name) else ""
         return f"`{name}`", metric.type, ", ".join(f"`{label}`" for label in metric.labels), metric.help + note
     return table(["metric", "type", "labels", "description"], [row(*item) for item in metrics.items()])
 
