@@ -213,7 +213,7 @@ class Site:
         key, shown = words[0], words[-1]
         self.type_on(self.hosts["admin"], f"conure-repl put {key} 10")
         time.sleep(TIMESTAMP_S)
-        self.moments[shown] = datetime.now(timezone.utc).isoformat(timespec="milliseconds")
+        self.moments[shown] = datetime.now(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         time.sleep(TIMESTAMP_S)
         log = self.type_on(self.hosts["admin"], f"conure-repl delete {key} > /dev/null && conure-repl log {key}")
         saved = "conure-repl --data-dir /var/lib/conuredb status | sed -n 's/^backup_revision//p'"
