@@ -48,21 +48,23 @@ TEXT = """\
 Each node serves `/metrics` in the text format of Prometheus: ConureDB's own metrics on `http_addr`, and
 [metrics with etcd's names](#etcd-port) on `etcd_addr`. [Monitoring](monitoring.md) shows how to scrape them.
 
-While raftd or storaged is down, the metrics that this daemon supplies are absent, so alert on `conure_daemon_up` too.
-An *entry* is an entry of the Raft log; a metric that names an entry contains the index of that entry.
-A histogram consists of the usual series with the suffixes `_bucket`, `_sum` and `_count`.
+Many metrics come from two of the node's [daemons](concepts.md#node), raftd (replication) and storaged (the store).
+While such a daemon is down, its metrics are absent, so alert on `conure_daemon_up` too. An *entry* is an entry of the
+Raft log. If a description names one entry, such as the last, the value is that entry's index. A histogram consists of
+the usual series with the suffixes `_bucket`, `_sum` and `_count`.
 
 ## HTTP port
 
-Requests to the etcd port are counted here too, with the label `daemon="etcdd"`. HTTP requests lack that label. The
-[limits page](limits.md) explains the values of the label `limit`. The name and address of a client with an expiring
-certificate are shown only to a token that may read all keys.
+The request metrics with the label `daemon` also count requests to the etcd port, as `daemon="etcdd"`. The series for
+the HTTP API lack that label. The [limits page](limits.md) explains the values of the label `limit`. The labels `name`
+and `address`, which identify a client with an expiring certificate, are shown only if the scraper's token may read all
+keys.
 
 {own}
 ### Former names
 
-Nodes also report these metrics under a former name, with the same type, labels and values. Use the current name in new
-dashboards and alerts.
+Nodes also report the following metrics under a former name, with the same type, labels and values. Use the current
+name in new dashboards and alerts.
 
 {former}
 ## etcd port
