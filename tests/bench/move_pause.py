@@ -69,7 +69,7 @@ def move(stores: Stores) -> None:
     for writer in writers:
         writer.result()
     gaps = " | ".join(f"{longest_gap(own, fenced):.2f}" for own in moments)
-    print(f"| {fenced - began:.0f} | {gaps} | {command.last('^(Migrated .*)$')} |", flush=True)
+    print(f"| {fenced - began:.0f} | {gaps} | {command.last('^(Moved .*)$')} |", flush=True)
 
 
 def return_to_etcd(stores: Stores) -> None:

@@ -300,7 +300,7 @@ static int await_members(struct move *move)
         print_escaped(stderr, "conure-launch: %s\n", token_error.text);
     if (code)
         return code;
-    printf("Migrated %" PRId64 " keys at revision %" PRId64 ". Writes paused for %" PRIu64 " ms",
+    printf("Moved %" PRId64 " keys at revision %" PRId64 ". Writes paused for %" PRIu64 " ms",
            move->final.keys, move->final.revision, serving_ms - move->fenced_ms);
     if (moments.copied_ms && !has_copies)
         printf(", and had one copy for %" PRIu64 " ms", moments.copied_ms - moments.serving_ms);

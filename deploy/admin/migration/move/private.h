@@ -6,7 +6,7 @@
 #include "deploy/admin/migration/move/follower.h"
 #include "deploy/admin/migration/move/move.h"
 
-#define UNMOVED_TEXT "Nothing was migrated: etcd serves as before.\n"
+#define UNMOVED_TEXT "Nothing was moved: etcd serves as before.\n"
 #define MOVED_TEXT "The data is in ConureDB. Do not start etcd: start the ConureDB nodes.\n"
 
 enum { EXIT_CODE_FENCED = 3, EXIT_CODE_MOVED = 4 };

@@ -81,7 +81,7 @@ static int leave_fenced(const struct move *move)
         printf("If --stop has left something that keeps etcd from starting, remove that first.\n");
     print_escaped(
         stdout,
-        "Nothing was migrated, but etcd may be stopped or fenced. Start its members, and run: %s\n",
+        "Nothing was moved, but etcd may be stopped or fenced. Start its members, and run: %s\n",
         (const char *)move->undo.bytes);
     return EXIT_CODE_FENCED;
 }
