@@ -34,7 +34,7 @@ NEEDS = {
 }
 # The metrics of the HTTP port are in the first section whose pattern matches.
 SECTIONS = {
-    "Requests and connections": "conure_(client_requests|http|limit)_",
+    "Requests and connections": "conure_(client_requests|client_writes|http|limit)_",
     "Store and backup": "conure_(store|backup|disk|scrub|repairs)",
     "Raft": "conure_raft_(?!peer_)",
     "Peers": "conure_raft_peer_",
