@@ -157,6 +157,7 @@ class Walk(Client):
         super().__init__()
         self.command, self.state, self.events = command, state, list(events)
         self.other, self.runs, self.has_signal, self.is_lost, self.remains = 0, 0, False, False, False
+        self.terms = 0  # how often the program had received SIGTERM before the current event
 
     def begin(self) -> None:
         state, self.state = self.state, "waiting"
@@ -177,10 +178,10 @@ class Walk(Client):
         return self.gate.refused == EVERYTHING
 
     def signal(self) -> None:
-        count, self.has_signal = self.shell.output().count("term"), True
+        self.has_signal = True
         self.shell.child.terminate()
         if self.state in ("running", "stopping"):
-            self.wait_for_output("term", count + 1)
+            self.wait_for_output("term", self.terms + 1)
 
     def loss(self) -> None:
         lock = self.lock()
@@ -206,7 +207,7 @@ class Walk(Client):
             self.gate.wait_for_refusals(2)
 
     def cause(self, event: str) -> None:
-        following = STATES[self.state][event]
+        following, self.terms = STATES[self.state][event], self.shell.output().count("term")
         getattr(self, event)()
         if following == "running" and self.is_down():
             following = "waiting"
@@ -222,7 +223,7 @@ class Walk(Client):
             self.wait_for_start(self.runs)
         elif state == "stopping":
             self.is_lost = True
-            self.wait_for_output("term", self.shell.output().count("term") + 1)
+            self.wait_for_output("term", self.terms + 1)
         elif state == "releasing":
             self.gate.wait_for_refusals(2)
         else:
