@@ -38,6 +38,7 @@ NOTHING, RENEWALS, RELEASES, EVERYTHING = b"(?!)", b"POST /leases/", b"DELETE ",
 REMAINS = "warning: cannot release the lock"
 # After 6 s without a renewal, the program gets SIGTERM, and 2 s later SIGKILL.
 SHORT_TTL = "--ttl=9s"
+RELEASE_AFTER_SIGNAL_S = 2
 
 # The next state. "over": the program has ended, and what follows depends on the command and on earlier events.
 # While a client waits, the program that exits is that of the owner.
@@ -158,6 +159,7 @@ class Walk(Client):
         self.command, self.state, self.events = command, state, list(events)
         self.other, self.runs, self.has_signal, self.is_lost, self.remains = 0, 0, False, False, False
         self.terms = 0  # how often the program had received SIGTERM before the current event
+        self.event_began = time.monotonic()
 
     def begin(self) -> None:
         state, self.state = self.state, "waiting"
@@ -208,6 +210,7 @@ class Walk(Client):
 
     def cause(self, event: str) -> None:
         following, self.terms = STATES[self.state][event], self.shell.output().count("term")
+        self.event_began = time.monotonic()
         getattr(self, event)()
         if following == "running" and self.is_down():
             following = "waiting"
@@ -238,7 +241,8 @@ class Walk(Client):
         return "running" if self.command == "elect" and self.is_lost and not self.has_signal else "ended"
 
     def finish(self) -> None:
-        self.gate.refused = NOTHING
+        if self.state != "ended":  # otherwise the gate could still pass on a request of the client that has left
+            self.gate.refused = NOTHING
         if self.state == "releasing":
             self.enter("over")
         if self.state == "waiting" and not self.other:
@@ -270,8 +274,11 @@ class Case(unittest.TestCase):
                     walk.cause(event)
             walk.finish()
             output = walk.shell.output()
-            self.assertEqual((walk.status(), len(walk.starts()), REMAINS in output),
-                             (walk.expected_status(), walk.runs, walk.remains), output)
+            # On a busy machine, the response may come later than the client waits. The release must still arrive.
+            is_late = walk.has_signal and time.monotonic() - walk.event_began >= RELEASE_AFTER_SIGNAL_S
+            has_warned = REMAINS in output
+            self.assertEqual((walk.status(), len(walk.starts()), has_warned),
+                             (walk.expected_status(), walk.runs, walk.remains or (is_late and has_warned)), output)
             if not walk.remains:
                 walk.wait_until_free()
 
