@@ -57,8 +57,8 @@ function showNavigation() {
 
 function describe(cluster) {
   const {node_id: id, leader_id: leader} = cluster, problems = problemsOf(cluster);
-  const text = !isMember(cluster) ? `${id} is not a member` : !leader ? `${id} knows no leader`
-    : leader === id ? `${id} leads` : `${id}, led by ${leader}`;
+  const text = !isMember(cluster) ? `${id} is not a member` : !leader ? `${id} (no leader)`
+    : leader === id ? `${id} (leader)` : `${id} (follows ${leader})`;
   return [problems[0]?.kind ?? 'good', text + (problems.length ? `, ${plural(problems.length, 'warning')}` : '')];
 }
 
@@ -69,7 +69,7 @@ async function showState() {
   } catch (error) {
     if (!(error instanceof Problem))
       throw error;
-    [mark, text] = ['bad', error.status ? error.message : 'This node does not answer'];
+    [mark, text] = ['bad', error.status ? error.message : 'This node is not responding'];
   }
   fill(document.getElementById('state'), h('a', {href: '#/cluster'}, markOf(mark), text));
 }
@@ -82,7 +82,8 @@ async function changeToken(reason) {
   const answer = await ask('Access token', [
     h('p', {}, reason),
     h('label', {for: 'token-text'}, 'Token'), input,
-    h('p', {class: 'hint'}, 'It is kept for this tab only. To create one, run: conure-repl token create'),
+    h('p', {class: 'hint'}, 'The token is stored only in this browser tab. To create a token, run ',
+      h('code', {}, 'conure-repl token create'), '.'),
   ], [{value: 'use', text: 'Use this token', kind: 'primary'}]);
   if (answer !== 'use')
     return false;
@@ -94,7 +95,7 @@ async function changeToken(reason) {
 let asking = null;
 
 access.request = () => {
-  asking ??= changeToken(access.token ? 'This token is not valid any more.' : 'This cluster needs an access token.')
+  asking ??= changeToken(access.token ? 'The cluster rejected your token.' : 'This cluster requires an access token.')
     .then(isChanged => {
       asking = isChanged ? null : asking;
       return isChanged;
@@ -103,8 +104,8 @@ access.request = () => {
 };
 
 document.getElementById('token').addEventListener('click', async () => {
-  if (await changeToken('Requests of this tab are sent with this token. Leave it empty to use none.')) {
-    notify(access.token ? 'The token is used from now on.' : 'No token is used from now on.');
+  if (await changeToken('Enter the token for this browser tab, or leave the field empty to continue without a token.')) {
+    notify(access.token ? 'This tab now uses the token that you entered.' : 'This tab now uses no token.');
     (await current?.view)?.close?.();
     asking = current = null;
     showView();

@@ -49,9 +49,9 @@ function target(path, query) {
 
 /* What a proxy means by its own error pages. */
 const proxyProblems = {
-  413: 'A proxy refuses a request of this size. In nginx, set client_max_body_size 17m.',
+  413: 'A proxy rejected the request as too large. In nginx, set client_max_body_size 17m.',
   502: 'The proxy cannot reach the node.',
-  504: 'The node has not answered the proxy in time.',
+  504: 'The proxy timed out waiting for the node.',
 };
 
 async function problemOf(response) {
@@ -72,7 +72,7 @@ async function fetchOnce(method, path, {query = {}, headers = {}, body, signal})
   } catch (error) {
     if (error.name === 'AbortError')
       throw error;
-    throw new Problem(0, 'The node does not answer.');
+    throw new Problem(0, 'The node is not responding.');
   }
 }
 
@@ -202,7 +202,8 @@ const condition = revision => revision === undefined ? {}
  * @param {{id?: string, ttl_s?: number, end?: number}} lease */
 export function ttlOf({id, ttl_s: ttl, end}) {
   if (!ttl)
-    throw new Problem(409, `Nothing was written, because the key would lose its expiry: lease ${id} has ended, or your token may not read it.`);
+    throw new Problem(409, `Nothing was written, because the key would no longer expire: its lease ${id} has ended, ` +
+      'or your token does not have permission to read the lease.');
   return `${Math.max(1000, Math.round(end ? end - Date.now() : 1000 * ttl))}ms`;
 }
 

@@ -25,10 +25,11 @@ async function readSources(from, isFolder) {
     sources.push({key: keyOf(line), bytes, revision: line.revision});
     size += bytes.length;
     if (sources.length > KEYS_MAX || size > BYTES_MAX)
-      throw new Problem(413, `One transaction takes at most ${KEYS_MAX} keys and ${BYTES_MAX >> 20} MiB. Use conure-repl copy or move.`);
+      throw new Problem(413, `The console can copy or rename at most ${KEYS_MAX} keys and ${BYTES_MAX >> 20} MiB. ` +
+        'Use conure-repl copy or conure-repl move instead.');
   }
   if (!sources.length)
-    throw new Problem(404, 'There is no such key any more.');
+    throw new Problem(404, `This ${isFolder ? 'folder' : 'key'} no longer exists.`);
   return sources;
 }
 
@@ -39,7 +40,8 @@ async function readSources(from, isFolder) {
  * @returns {Promise<Copy[]>} */
 export async function planCopy(from, to, isFolder) {
   if (from === to || isFolder && (to.startsWith(from) || from.startsWith(to)))
-    throw new Problem(400, from === to ? 'Enter another name.' : 'One of these folders contains the other.');
+    throw new Problem(400, from === to ? 'The new name must differ from the old name.'
+      : 'The source and destination folders must not contain each other.');
   const sources = await readSources(from, isFolder), keys = sources.map(({key}) => to + key.slice(from.length));
   const present = await readAll(keys);
   const leases = await readLeases([...sources, ...[...present].map(([key, {revision}]) => ({key, revision}))]);
@@ -78,7 +80,7 @@ export async function writeCopies(copies, isMove) {
     return transact(copies, isMove, ({lease}) => lease?.keys_count === 1); // the ids were not as expected
   });
   if (!succeeded)
-    throw new Problem(412, 'Nothing was written, because somebody else has changed one of the keys meanwhile.');
+    throw new Problem(412, 'Nothing was written, because another client changed one of the keys in the meantime.');
   return [
     ...isMove ? copies.map(({source}) => ({key: source.key, bytes: null, written, before: source})) : [],
     ...copies.map(({source, key, before}) => ({key, bytes: source.bytes, written, before, movedFrom: isMove && source.key})),

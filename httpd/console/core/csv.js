@@ -18,7 +18,7 @@ function readField(text, from, separator, fail) {
     ends.lastIndex = at;
     const end = ends.exec(text).index, value = text.slice(from, end);
     if (value.includes('"'))
-      throw fail(at, 'a field with quotes must be in quotes, with each of them twice.');
+      throw fail(at, 'a field that contains a quote must be enclosed in quotes, and each quote inside must be doubled.');
     return {value, bare: text.slice(at, skipSpaces(text, end - 1, -1) + 1), end};
   }
   for (let value = '', end = at; ;) {
@@ -30,7 +30,7 @@ function readField(text, from, separator, fail) {
     if (text[++end] !== '"') {
       ends.lastIndex = end = skipSpaces(text, end);
       if (ends.exec(text).index !== end)
-        throw fail(at, 'a field with quotes must be in quotes, with each of them twice.');
+        throw fail(at, 'a field that contains a quote must be enclosed in quotes, and each quote inside must be doubled.');
       return {value, bare: value, end};
     }
     value += '"';
@@ -73,7 +73,7 @@ export function readCsv(text, add, fail) {
       ({isPadded} = row);
       order = [fields.findIndex(field => isNamed(field, 'key')), fields.findIndex(field => isNamed(field, 'value'))];
       if (order.includes(-1) || Math.max(...order) > 1)
-        throw fail(at, 'expected JSON, or CSV with the first line key,value');
+        throw fail(at, 'expected JSON, or CSV with the header key,value');
       continue;
     }
     if (fields.length < 2)

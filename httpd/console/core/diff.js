@@ -85,7 +85,7 @@ function rowsOf(bytes, start) {
   for (let at = start; at < end; at += ROW)
     rows.push(`${at.toString(16).padStart(6, '0')}  ${Array.from(bytes.subarray(at, Math.min(at + ROW, end)),
       byte => byte.toString(16).padStart(2, '0')).join(' ')}\n`);
-  return end === bytes.length ? rows : [...rows, `and ${(bytes.length - end).toLocaleString()} further bytes\n`];
+  return end === bytes.length ? rows : [...rows, `and ${(bytes.length - end).toLocaleString()} more bytes\n`];
 }
 
 /** The lines of both values, also if they are not text. */
@@ -107,14 +107,14 @@ const endsLine = lines => !lines.length || lines.at(-1).endsWith('\n');
 
 function showLines(before, after, sameText) {
   const rows = [];
-  const hint = endsLine(before) === endsLine(after) ? '' : ' (without a line break)';
+  const hint = endsLine(before) === endsLine(after) ? '' : ' (no newline at the end)';
   const add = (sign, kind, lines, others = []) => {
     rows.push(lines.slice(0, ROWS_MAX).map((line, index) => {
       const text = line.endsWith('\n') ? line.slice(0, -1) : line + hint;
       return h('div', {class: kind}, `${sign} ${shorten(text, others[index])}`);
     }));
     if (lines.length > ROWS_MAX)
-      rows.push(h('div', {class: 'faint'}, `⋯ and ${(lines.length - ROWS_MAX).toLocaleString()} further lines`));
+      rows.push(h('div', {class: 'faint'}, `⋯ and ${(lines.length - ROWS_MAX).toLocaleString()} more lines`));
   };
   let at = 0;
   const addSame = (until, isLast) => {
@@ -122,7 +122,7 @@ function showLines(before, after, sameText) {
     if (left <= 1)
       return add(' ', 'same', before.slice(at, until));
     add(' ', 'same', before.slice(at, at + head));
-    rows.push(h('div', {class: 'faint'}, `⋯ ${left.toLocaleString()} lines are the same`));
+    rows.push(h('div', {class: 'faint'}, `⋯ ${left.toLocaleString()} unchanged lines`));
     return add(' ', 'same', before.slice(until - tail, until));
   };
   for (const {from, until, newFrom, newUntil} of regions(before, after)) {

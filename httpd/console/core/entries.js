@@ -24,7 +24,7 @@ function decode(bytes) {
   const isUtf16 = {'255 254': 'utf-16le', '254 255': 'utf-16be'}[bytes.slice(0, 2).join(' ')];
   const text = isUtf16 ? new TextDecoder(isUtf16).decode(bytes) : textOfBytes(bytes);
   if (text === null)
-    throw problem('This file is not text in UTF-8. Save it again, and choose the encoding UTF-8.');
+    throw problem('This file is not valid UTF-8 text. Save it again with the encoding UTF-8.');
   return text.replace(/^\ufeff/, '');
 }
 
@@ -98,7 +98,7 @@ function fieldOf(object, name, isBase64) {
   if (text !== undefined && encoded !== undefined)
     throw problem('the object has two keys or two values.');
   if (typeof (text ?? encoded ?? '') !== 'string')
-    throw problem('the key and the value must be texts.');
+    throw problem('the key and the value must be strings.');
   return isBase64 ? {[`${name}_base64`]: text} : {[name]: text, [`${name}_base64`]: encoded};
 }
 
@@ -132,16 +132,16 @@ function readJson(text, {add, note, warn}) {
         : error.message);
     }
     const other = Object.keys(object).find(name => !known.has(name));
-    note('had a lease or a time to live, and will not expire', expiring.some(name => !isNothing(object[name])));
-    note('had flags, which cannot be kept', flags.some(name => !isNothing(object[name])));
-    note(`had a field that cannot be kept: ${other}`, other !== undefined);
+    note('had a lease or TTL, but will not expire after the import', expiring.some(name => !isNothing(object[name])));
+    note('had flags, which will not be imported', flags.some(name => !isNothing(object[name])));
+    note(`had a field that will not be imported: ${other}`, other !== undefined);
   }
   if (last && !hasValue)
-    throw problem('No key in this file has a value, as after --keys-only.');
+    throw problem('This file contains keys but no values. Export the keys again without --keys-only.');
   if (more !== null)
-    warn(`This is only a part of a list: the keys after ${readable(more)} are missing.`);
+    warn(`This file contains only part of a list: the keys after ${readable(more)} are missing.`);
   else if (!hasEnd && text.startsWith('{') && !/[\r\n]$/.test(text))
-    warn('The last line may be incomplete, so there may have been more keys.');
+    warn('The file does not end with a line break, so it may be truncated and some keys may be missing.');
 }
 
 /* ---- both ---- */
@@ -157,7 +157,7 @@ export function readEntries(bytes) {
   };
   const note = (loss, isTrue) => isTrue && losses.set(loss, (losses.get(loss) ?? 0) + 1);
   if (!text.trim())
-    throw problem('There is nothing in this file.');
+    throw problem('This file is empty.');
   if (/^\s*[{[]/.test(text))
     readJson(text, {add, note, warn: warning => warnings.push(warning)});
   else

@@ -37,7 +37,7 @@ async function readWatch(query, fn, {signal} = {}) {
     } else if (line.startsWith('data: ')) {
       const data = JSON.parse(line.slice(6));
       if (kind === 'gone')
-        throw new Problem(410, 'The node has deleted the next changes from its history.', data);
+        throw new Problem(410, 'The requested changes are no longer in this node’s history.', data);
       fn(changeOf(kind, data));
       id = '';
     } else if (line.startsWith(UNAVAILABLE)) {
@@ -47,7 +47,7 @@ async function readWatch(query, fn, {signal} = {}) {
     }
   }
   if (!reached)
-    throw new Problem(0, 'The node has interrupted its answer.');
+    throw new Problem(0, 'The node’s response ended unexpectedly.');
   return reached;
 }
 

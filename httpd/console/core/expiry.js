@@ -119,7 +119,7 @@ function secondsOf(text) {
  * @returns {Promise<Lease | null | undefined>} */
 export async function askForTtl(title, text) {
   const input = h('input', {id: 'ttl', autocomplete: 'off', spellcheck: 'false', 'aria-describedby': 'ttl-hint'});
-  const answer = ask(title, [h('p', {}, text), h('label', {for: 'ttl'}, 'Time to live, from now'), input,
+  const answer = ask(title, [h('p', {}, text), h('label', {for: 'ttl'}, 'Time to live (TTL), starting now'), input,
     h('p', {class: 'hint', id: 'ttl-hint'}, 'From 1 second to 366 days, for example 30s, 15m, 12h or 7d.'),
   ], [{value: 'never', text: 'Never expire'}, {value: 'set', text: 'Set TTL', kind: 'primary', isDisabled: true}]);
   const button = input.form.querySelector('.primary');
@@ -137,7 +137,7 @@ export async function askForTtl(title, text) {
 /** The same for deleted keys whose TTL is not known any more. Cancel ends what the user has begun. */
 export async function askForLostTtl() {
   const lease = await askForTtl('When should these keys expire?',
-    'At least one of the deleted keys had a lease that has ended. Your choice applies to all such keys.');
+    'At least one of the deleted keys had a TTL or lease that no longer exists. Your choice applies to all such keys.');
   if (lease === undefined)
     throw new DOMException('cancelled', 'AbortError');
   return lease;

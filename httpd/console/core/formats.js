@@ -96,7 +96,7 @@ const hex = {
   parse: edited => Uint8Array.from(digitsOf(edited).match(/../g) ?? [], pair => parseInt(pair, 16)),
   check(edited) {
     const index = edited.split('\n').map(digitsOf).findIndex(digits => digits.length % 2 || /[^\da-f]/i.test(digits));
-    return index < 0 ? null : {line: index + 1, message: 'a byte has two digits, 0 to 9 or a to f'};
+    return index < 0 ? null : {line: index + 1, message: 'each byte must consist of two hexadecimal digits (0–9, a–f)'};
   },
   isStrict: true, // a text with errors has no bytes
   /** What the line means to people. */

@@ -17,7 +17,7 @@ const states = {
   colon: {says: 'a colon', next: {':': 'value'}},
   afterValue: {says: 'a comma or ]', next: {',': 'value', ']': 'done'}},
   afterMember: {says: 'a comma or }', next: {',': 'name', '}': 'done'}},
-  end: {says: 'nothing more', next: {}},
+  end: {says: 'the end of the value', next: {}},
 };
 
 const kindOf = text => '{}[],:'.includes(text) ? text : text[0] === '"' ? 'string' : 'literal';

@@ -5,7 +5,7 @@ import {ask, notify} from './dialog.js';
 import {showDifference} from './diff.js';
 import {h} from './dom.js';
 import {askForLostTtl, readFormerLeases} from './expiry.js';
-import {keysText, offerUndo} from './undo.js';
+import {keysText, offerUndo, skippedText} from './undo.js';
 import {undoWarning} from './undoable.js';
 import {writeAll} from './write.js';
 
@@ -14,7 +14,7 @@ const SHOWN_MAX = 100;
 const kinds = [
   {name: 'restored', sign: '+', includes: ({old, now}) => old && !now},
   {name: 'overwritten', sign: '~', includes: ({old, now}) => old && now},
-  {name: 'deleted, because created since', sign: '−', includes: ({old, now}) => !old && now},
+  {name: 'deleted (created after that time)', sign: '−', includes: ({old, now}) => !old && now},
 ];
 
 function summaryOf(differences, names) {
@@ -57,8 +57,7 @@ async function write(differences) {
   const done = await writeAll(differences.map(({key, old, now}) =>
     ({key, bytes: old?.bytes ?? null, revision: now?.revision ?? 0, lease: leases.get(key), before: now})));
   const kept = differences.length - done.length;
-  const text = `Restored: ${keysText(done.length)}.` +
-    (kept ? ` Left as it is, because somebody else has changed it meanwhile: ${keysText(kept)}.` : '');
+  const text = `Restored: ${keysText(done.length)}.` + (kept ? ` ${skippedText(kept)}` : '');
   if (done.length)
     offerUndo(text, done);
   else
@@ -76,7 +75,7 @@ export async function restore(differences) {
 /** Restores after a summary, which begins with the texts in `notes`. Returns whether the user has agreed. */
 export async function askToRestore(title, differences, notes = []) {
   if (!differences.length) {
-    notify('There is nothing to restore: everything is as it was.');
+    notify('There is nothing to restore.');
     return false;
   }
   const warning = await warningOf(differences);

@@ -11,6 +11,9 @@ const QUICK = 20; // keys that are restored before anybody could read a dialog
 
 export const keysText = count => count === 1 ? '1 key' : `${count.toLocaleString()} keys`;
 
+/** @param {number} count of the keys that were not written because of a conflict */
+export const skippedText = count => `Skipped ${keysText(count)} that another client changed in the meantime.`;
+
 /* Runs undo(write), where write(changes) is writeAll with a count. Returns the text for the user. */
 async function undoAll(total, undo) {
   let restored = 0, tried = 0;
@@ -38,7 +41,7 @@ async function undoAll(total, undo) {
   }
   return [
     `Undone: ${keysText(restored)}.`,
-    tried > restored && `Left as it is, because somebody else has changed it meanwhile: ${keysText(tried - restored)}.`,
+    tried > restored && skippedText(tried - restored),
   ].filter(Boolean).join(' ');
 }
 

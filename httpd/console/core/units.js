@@ -12,7 +12,7 @@ export function number(value) {
 
 export function size(bytes) {
   const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), 5);
-  return `${number(bytes / 1024 ** power)} ${['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][power]}`;
+  return `${number(bytes / 1024 ** power)} ${[bytes === 1 ? 'byte' : 'bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][power]}`;
 }
 
 /** '40 seconds', '3 minutes': the largest unit that fits. */

@@ -62,7 +62,7 @@ export async function readUsage(folder, query, {signal, onProgress}) {
         addRow(keyOf(line, isFolder ? 'folder' : 'key'), isFolder, line);
     }
     if (!end)
-      throw new Problem(0, 'The node has interrupted its answer.');
+      throw new Problem(0, 'The node’s response ended unexpectedly.');
     add(total, end.total);
     if (!subfolder)
       omitted += end.omitted;

@@ -16,7 +16,7 @@ import {authorOf} from './author.js';
 const ASK_MS = 1000;
 const SHOWN_MAX = 200; // changes; older ones are left out
 
-const filters = {'': 'all changes', put: 'stored values', delete: 'deleted keys'};
+const filters = {'': 'all changes', put: 'created or changed keys', delete: 'deleted keys'};
 
 const kindOf = ({isDeleted, isExpired, previous}) =>
   isExpired ? 'expired' : isDeleted ? 'deleted' : previous ? 'changed' : 'created';
@@ -37,7 +37,7 @@ function lineOf(change) {
   const details = h('details', {}, h('summary', {class: 'mono'}, valueText(change)));
   details.addEventListener('toggle', () => details.append(showDifference(previous?.bytes, bytes),
     h('div', {class: 'bar'}, h('button', {onclick: () => attempt(() => undoChange(change))},
-      previous ? 'Restore what was before' : 'Delete this key again'))), {once: true});
+      previous ? 'Restore the previous value' : 'Delete this key'))), {once: true});
   return h('li', {class: kind}, h('time', {title: `revision ${revision}`}, time ? timeText(time) : revision),
     h('span', {class: 'kind'}, `${signs[kind]} ${kind}`),
     h('a', {href: addressOf('keys', key, {key: key.endsWith('/')})}, readable(key)), authorOf(change), details);
@@ -60,7 +60,7 @@ export function open(place, address) {
   const lines = h('ul', {class: 'plain lines'});
   const state = h('p', {class: 'hint', role: 'status'});
   const input = h('input', {type: 'search', id: 'changes-prefix', placeholder: 'app/', value: readable(address.key)});
-  const event = h('select', {'aria-label': 'Which changes'}, Object.entries(filters).map(([value, text]) =>
+  const event = h('select', {'aria-label': 'Type of change'}, Object.entries(filters).map(([value, text]) =>
     h('option', {value, selected: value === (address.options.event ?? '')}, text)));
   const pause = h('button', {'aria-pressed': 'false'}, 'Pause');
   const isPaused = () => pause.getAttribute('aria-pressed') === 'true';
@@ -71,8 +71,8 @@ export function open(place, address) {
     lines.prepend(...shown.map(lineOf));
     while (lines.children.length > SHOWN_MAX)
       lines.lastChild.remove();
-    fill(state, !count ? 'There are no such changes in the history of this node.'
-      : count > SHOWN_MAX && `The latest ${SHOWN_MAX} of ${count.toLocaleString()} changes.`);
+    fill(state, !count ? 'This node’s history contains no matching changes.'
+      : count > SHOWN_MAX && `Showing the latest ${SHOWN_MAX} of ${count.toLocaleString()} changes.`);
   }
 
   async function update() {
@@ -107,7 +107,7 @@ export function open(place, address) {
 
   pause.addEventListener('click', () => {
     pause.setAttribute('aria-pressed', String(!isPaused()));
-    fill(pause, isPaused() ? 'Continue' : 'Pause');
+    fill(pause, isPaused() ? 'Resume' : 'Pause');
   });
   for (const control of [input, event])
     control.addEventListener('change', () => replaceAddress('changes', keyOfText(input.value), {event: event.value}));

@@ -27,12 +27,12 @@ function join(before, answer) {
 
 function titleOf(cluster, problems) {
   if (problems.length)
-    return problems.length === 1 ? 'One thing needs attention' : `${problems.length} things need attention`;
+    return problems.length === 1 ? '1 problem needs attention' : `${problems.length} problems need attention`;
   return cluster.members.length === 1 ? 'The node is healthy' : `All ${cluster.members.length} nodes are healthy`;
 }
 
 function describe(cluster, problems) {
-  return [isMember(cluster) && h('p', {}, cluster.leader_id && [h('strong', {}, cluster.leader_id), ' leads. '],
+  return [isMember(cluster) && h('p', {}, cluster.leader_id && [h('strong', {}, cluster.leader_id), ' is the leader. '],
             describeMajority(majorityOf(votersOf(cluster)))),
           problems.length > 0 && h('ul', {class: 'problems'},
             problems.map(({kind, text}) => h('li', {class: kind}, markOf(kind), text)))];
@@ -42,8 +42,8 @@ export function open(place, address) {
   const title = h('h1', {}, 'Cluster'), summary = h('div'), age = h('p', {class: 'problem'});
   const nodes = h('div', {class: 'nodes'});
   const history = h('section', {'aria-label': 'The last 15 minutes'}), cards = new Map();
-  const store = h('section', {class: 'store', 'aria-label': 'The store', hidden: true});
-  const load = h('section', {class: 'load', 'aria-label': 'The load', hidden: true}), showLoad = openLoad(load);
+  const store = h('section', {class: 'store', 'aria-label': 'Store size', hidden: true});
+  const load = h('section', {class: 'load', 'aria-label': 'Load', hidden: true}), showLoad = openLoad(load);
   let cluster = null, plots = null;
   const add = h('button', {type: 'button', onclick: () => cluster && addNode(cluster).then(update)}, 'Add a node');
   place.append(h('div', {class: 'bar'}, h('div', {role: 'status'}, title), add), age, summary, nodes, load, store, history);
@@ -78,7 +78,7 @@ export function open(place, address) {
       cluster = join(cluster, await getJson('/nodes', {since: cluster?.time_ms ?? 0}));
       age.textContent = '';
     } catch (error) {
-      age.textContent = error.message + (cluster ? ` This is the state of ${timeText(cluster.time_ms)}.` : '');
+      age.textContent = error.message + (cluster ? ` This page was last updated at ${timeText(cluster.time_ms)}.` : '');
       return;
     }
     show();

@@ -42,14 +42,14 @@ function placeOf(members, {id, host, old}) {
  * that it replaces, if any. A cluster from `conure-launch init` has TLS, but one with TLS may have another origin. */
 export function waysOf({members}, node, hasKey) {
   const place = placeOf(members, node), hasTls = members.some(member => member.http_url.startsWith('https:'));
-  const byCopy = 'copy the configuration of another node and the files that it names, such as cluster_key_file. ' +
+  const byCopy = 'copy another node’s configuration file and the files that it refers to, such as cluster_key_file. ' +
     (hasTls ? 'Get a tls_cert for the new address from the same CA. ' : '') +
-    'Set these lines, adapt any other address, and start the node with an empty data_dir:';
+    'Change the following settings and any other address in the configuration, then start the node with an empty data_dir:';
   if (hasTls)
-    return [{text: 'If conure-launch init created this cluster, run this, where DIR is the folder that contains admin. ' +
-                   'It writes the folder of the node, and says how to copy and start it:', lines: initOf(place)},
+    return [{text: 'If you created this cluster with conure-launch init, run the following command with the same DIR (the folder that ' +
+                   'contains admin/). The command creates a folder for the new node and prints the next steps:', lines: initOf(place)},
             {text: `Otherwise, ${byCopy}`, lines: linesOf(place)}];
   if (hasKey || !isSameMachine({address: place.host}))
     return [{text: `Install ConureDB, ${byCopy}`, lines: linesOf(place)}];
-  return [{text: 'Run this, and add the other settings of your nodes, if any:', lines: trialOf(place)}];
+  return [{text: 'Start the new node with this command, adding any other settings that your nodes use:', lines: trialOf(place)}];
 }

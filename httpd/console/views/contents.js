@@ -40,7 +40,7 @@ async function readDetails(row, options) {
   if (!preview)
     return;
   fill(value, preview.kind && h('span', {class: 'faint'}, `${preview.kind} `), h('span', {class: 'mono'}, preview.text));
-  fill(bytes, preview.size === 1 ? '1 byte' : preview.size >= 0 && size(preview.size));
+  fill(bytes, preview.size >= 0 && size(preview.size));
   const {revision} = preview;
   row.time = await readTime({key: row.key, revision}, options);
   changed.title = `${row.time ? `${timeText(row.time)}, ` : ''}revision ${revision}`;

@@ -23,7 +23,8 @@ async function askForName(verb, from, isFolder) {
   const input = h('input', {id: 'new-name', class: 'mono', value: readable(from), required: true, autocomplete: 'off',
                             autocapitalize: 'off', spellcheck: 'false'});
   const answer = ask(`${verb} ${readable(from)}`, [h('label', {for: 'new-name'}, 'New name'), input,
-    h('p', {class: 'hint'}, isFolder ? 'All keys are written at once, and keep their expiry.' : 'The key keeps its expiry.'),
+    h('p', {class: 'hint'}, isFolder ? 'All keys are written in one transaction and keep their TTL or lease.'
+      : 'The key keeps its TTL or lease.'),
   ], [{value: 'write', text: verb, kind: 'primary'}]);
   const end = input.value.length - Number(isFolder);
   input.setSelectionRange(input.value.slice(0, end).lastIndexOf('/') + 1, end);
@@ -48,7 +49,7 @@ export async function askToCopy(from, {isFolder, isMove}) {
   const show = (/** @type {string} */ key) => go('keys', key, {key: !isFolder && key.endsWith('/')});
   show(to);
   const {hash} = location;
-  offerUndo(`${readable(from)} is ${isMove ? 'renamed' : 'copied'} to ${readable(to)}.`, done, () => {
+  offerUndo(`${isMove ? 'Renamed' : 'Copied'} ${readable(from)} to ${readable(to)}.`, done, () => {
     if (location.hash === hash)
       show(from);
   });

@@ -70,11 +70,12 @@ async function restoreGroup(group) {
     if (missing.has(key) && revision <= last)
       found.set(key, {key, old: previous, now: null, author});
     else if (missing.has(key))
-      again.set(key, `${readable(key)} by ${nameOfAuthor(author)}`);
+      again.set(key, `${readable(key)} (deleted by ${nameOfAuthor(author)})`);
   });
   const differences = [...found.values()], named = [...again.values()].slice(0, NAMED_MAX).join(', ');
   return askToRestore(`Restore ${nameOf(group)}`, differences, [deletersText(differences), named &&
-    `Written and deleted again later: ${keysText(again.size)}, such as ${named}. A row above has the last value.`]);
+    `${keysText(again.size)} ${again.size === 1 ? 'was' : 'were'} later recreated and deleted again, including ${named}. ` +
+    'To restore the most recent value instead, cancel and choose the later deletion in the list.']);
 }
 
 /* ---- the list ---- */
@@ -85,15 +86,15 @@ function rowOf(group, onRestored) {
   const state = h('td', {}, h('button', {class: 'primary', onclick: restoreIt}, 'Restore'));
   missingKeys(group).then(missing => missing.size || fill(state, h('span', {class: 'faint'}, 'exists again')), () => {});
   return h('tr', {},
-    h('td', {}, h('a', {href: addressOf('keys', keys.size === 1 ? key : folder, {at: first - 1}), title: 'Show it as it was'},
-      nameOf(group))),
-    h('td', {}, keys.size === 1 ? 'key' : keysText(keys.size)),
+    h('td', {}, h('a', {href: addressOf('keys', keys.size === 1 ? key : folder, {at: first - 1}),
+                        title: 'Show the state before the deletion'}, nameOf(group))),
+    h('td', {}, keysText(keys.size)),
     h('td', {title: time ? timeText(time) : ''}, time ? ago(time) : 'unknown'), state);
 }
 
 export function openDeleted(place, {key: prefix}) {
   const table = h('tbody'), state = h('p', {class: 'hint', role: 'status'});
-  const filter = h('input', {type: 'search', placeholder: 'Part of the name', 'aria-label': 'Part of the name'});
+  const filter = h('input', {type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name'});
   const more = h('button', {hidden: true}, 'Show more');
   const query = {prefix, event: 'delete', keys_only: true, previous: false};
   let stop, parts, groups, shown, isSearching = false;
@@ -127,7 +128,7 @@ export function openDeleted(place, {key: prefix}) {
     }
     isSearching = false;
     more.hidden = isComplete && matching().length <= shown;
-    fill(state, isComplete && !matching().length && 'No such key was deleted since the history of this node begins.');
+    fill(state, isComplete && !matching().length && 'This node’s history contains no matching deletions.');
   }
 
   const begin = () => search().catch(error => {
@@ -171,8 +172,8 @@ export function openDeleted(place, {key: prefix}) {
 
   filter.addEventListener('input', () => isSearching ? show() : begin());
   more.addEventListener('click', () => { shown += PAGE; begin(); });
-  fill(place, h('h1', {}, 'Deleted keys'), h('div', {class: 'bar'}, filter), h('table', {},
-    headOf(['Folder or key', 'What', 'Deleted']), table), more, state);
+  fill(place, h('h1', {}, 'Deleted keys'), h('div', {class: 'bar'}, filter), h('table', {class: 'deletions'},
+    headOf(['Folder or key', 'Keys', 'Deleted']), table), more, state);
   restart();
   const end = follow({prefix, event: 'delete'}, addLatest);
   return {

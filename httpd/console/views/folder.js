@@ -42,9 +42,9 @@ async function askToDelete(prefix) {
   const {count} = await countKeys(prefix), name = readable(prefix);
   const input = h('input', {id: 'folder-name', autocomplete: 'off', spellcheck: 'false'});
   const answer = ask(`Delete ${keysText(count)}?`, [
-    h('p', {}, 'All keys that begin with ', h('strong', {class: 'mono'}, name), ' will be deleted.'),
+    h('p', {}, 'All keys that start with ', h('strong', {class: 'mono'}, name), ' will be deleted.'),
     await undoWarningOfFolder(prefix),
-    h('label', {for: 'folder-name'}, 'To confirm, enter this name'), input,
+    h('label', {for: 'folder-name'}, 'To confirm, enter the folder name as shown above'), input,
   ], [{value: 'delete', text: `Delete ${keysText(count)}`, kind: 'danger', isDisabled: true}]);
   const button = input.form.querySelector('.danger');
   input.addEventListener('input', () => { button.disabled = input.value !== name; });
@@ -60,13 +60,13 @@ export function openFolder(place, {key, options}) {
   let count = 0;
   const showCount = async () => {
     ({count} = await countReadable(key, {at: options.at, signal: abort.signal}));
-    state.textContent = keysText(count) + (count > RECOUNTED_MAX && !options.at ? ` at ${timeText(Date.now())}` : '');
+    state.textContent = keysText(count) + (count > RECOUNTED_MAX && !options.at ? ` (counted at ${timeText(Date.now())})` : '');
   };
   const erase = async () => {
     if (!await askToDelete(key))
       return;
     const {count: deleted, ranges} = await deleteFolder(key, done => { state.textContent = `Deleted: ${keysText(done)}`; });
-    offerUndoOfRanges(`${readable(key)} is deleted with ${keysText(deleted)}.`, ranges);
+    offerUndoOfRanges(`Deleted ${keysText(deleted)} in ${readable(key)}.`, ranges);
     await showCount();
   };
   const load = async () => {

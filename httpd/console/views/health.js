@@ -19,14 +19,17 @@ export function majorityOf(voters) {
   return {count: voters.length, needed, answering, spare: answering - needed};
 }
 
-/** 'A write needs 2 of the 3 nodes, so one may fail.' */
+/** 'Writes require 2 of the 3 nodes, so the cluster tolerates 1 failure.' */
 export function describeMajority({count, needed, answering, spare}) {
-  const nodes = count === 1 ? 'the only node' : count === 2 ? 'both nodes' : `${needed} of the ${count} nodes`;
-  const mayFail = spare > 1 ? spare : spare ? 'one' : 'none';
+  const nodes = count === 1 ? 'one voting node' : count === 2 ? 'both nodes' : `${needed} of the ${count} nodes`;
+  const failure = answering === count ? 'failure' : 'further failure', tolerated = spare ? plural(spare, failure) : `no ${failure}`;
+  if (!count)
+    return 'No voting node is left to accept writes.';
   if (spare < 0)
-    return `A write needs ${nodes}, but ${answering ? `only ${answering}` : 'none'} can be reached.`;
-  return `A write needs ${nodes}, ` + (answering === count ? `so ${mayFail} may fail.`
-    : `and ${answering} can be reached: ${spare ? `${mayFail} more` : 'no other'} may fail.`);
+    return `Writes require ${nodes}, but ${answering ? `only ${answering}` : 'no node'} ${answering > 1 ? 'are' : 'is'} reachable.`;
+  if (count === 1)
+    return 'A single node tolerates no failure.';
+  return `Writes require ${nodes}${answering === count ? '' : `, and ${answering} are reachable`}, so the cluster tolerates ${tolerated}.`;
 }
 
 /* ---- problems ---- */
@@ -39,12 +42,12 @@ export function isMember(cluster) {
 function findLeader(cluster) {
   if (cluster.leader_id)
     return [];
-  return [`${cluster.node_id} knows no leader: reads work, changes have to wait. ` +
-    (majorityOf(votersOf(cluster)).spare < 0 ? 'Start the nodes that cannot be reached, or repair the network.' :
-      'If this outlasts an election, check that the other nodes can reach its Raft port.')];
+  return [`${cluster.node_id} has no leader, so it serves only stale reads, and no writes. ` +
+    (majorityOf(votersOf(cluster)).spare < 0 ? 'Start the unreachable nodes, or repair the network.' :
+      `If no leader is elected soon, check that the other nodes can reach the Raft port of ${cluster.node_id}.`)];
 }
 
-const entriesOf = member => plural(member.lag_entries, 'entry', 'entries');
+const entriesOf = member => plural(member.lag_entries, 'log entry', 'log entries');
 
 function findSilent(cluster) {
   return cluster.members.filter(member => !member.reachable).map(member => {
@@ -63,7 +66,7 @@ export function snapshotOf({snapshot}, id) {
 
 function findSnapshot(cluster) {
   const {message, is_stalled: isStalled} = cluster.snapshot ?? {};
-  const advice = isStalled ? 'Check its disk and the network.' : 'Keep it and the leader running.';
+  const advice = isStalled ? 'Check the network and the disk of the receiving node.' : 'Keep the receiving node and the leader running.';
   return message ? [`${message}. ${advice}`] : [];
 }
 
@@ -96,21 +99,21 @@ function findRestarts(cluster) {
     const first = samples[0], last = samples.at(-1), time = duration(last.time_ms - first.time_ms);
     const countOf = name => last.daemons[name].restarts - (first.daemons[name] ?? last.daemons[name]).restarts;
     return Object.keys(last.daemons).filter(name => countOf(name) > RESTARTS).map(name =>
-      `${name} of ${id} keeps crashing: it was restarted ${countOf(name)} times within ${time}. ` +
-      'Its log says why.');
+      `${name} on ${id} keeps crashing: it was restarted ${countOf(name)} times within ${time}. ` +
+      'See the node’s log for the cause.');
   });
 }
 
 function findVersions(cluster) {
   const nodes = Map.groupBy(cluster.members.filter(member => member.version), member => member.version);
-  const parts = [...nodes].map(([version, members]) => `${members.map(member => member.id).join(', ')} ${version}`);
-  return parts.length > 1 ? [`The nodes run different versions: ${parts.join('; ')}. Upgrade the others, too.`] : [];
+  const parts = [...nodes].map(([version, members]) => `${members.map(member => member.id).join(', ')}: ${version}`);
+  return parts.length > 1 ? [`The nodes run different versions (${parts.join('; ')}). Upgrade the older nodes.`] : [];
 }
 
 function findEvenNumber(cluster) {
   const count = votersOf(cluster).length;
-  return count % 2 || !count ? [] : [`${count} nodes vote: as many may fail as with ${count - 1}. ` +
-    `${count === 2 ? 'Add one' : 'Add or remove one'}, so that the number is odd.`];
+  return count % 2 || !count ? [] : [`A cluster of ${count} voting nodes tolerates no more failures than a cluster of ${count - 1}. ` +
+    `${count === 2 ? 'Add' : 'Add or remove'} a node to make the number odd.`];
 }
 
 /** All problems, the worst first: [{kind: 'bad' or 'warn', text}]. */
@@ -118,7 +121,7 @@ export function problemsOf(cluster) {
   if (!isMember(cluster) && snapshotOf(cluster, cluster.node_id)) // it learns the members from the snapshot
     return findSnapshot(cluster).map(text => ({kind: 'warn', text}));
   if (!isMember(cluster))
-    return [{kind: 'bad', text: `${cluster.node_id}, which has sent this page, does not belong to the cluster. ` +
+    return [{kind: 'bad', text: `${cluster.node_id}, which serves this page, is not a member of the cluster. ` +
       'Use the console of another node.'}];
   const warnings = [findSilent, findSnapshot, findConditions, findFullDisks, findRestarts, findLate, findVersions,
                     findEvenNumber];

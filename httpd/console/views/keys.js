@@ -47,9 +47,9 @@ async function goHome() {
 }
 
 export function open(place, address) {
-  const moment = h('section', {class: 'moment', 'aria-label': 'Moment'});
+  const moment = h('section', {class: 'moment', 'aria-label': 'History'});
   const tree = h('section', {class: 'tree', 'aria-label': 'Keys'});
-  const panel = h('section', {class: 'panel', 'aria-label': 'The chosen key'});
+  const panel = h('section', {class: 'panel', 'aria-label': 'Selected key or folder'});
   let shown = null; // what the panel shows
   place.append(moment, tree, panel);
 

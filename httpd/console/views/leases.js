@@ -21,18 +21,19 @@ count > keys.length && h('li', {}, `and ${keysText(count - keys.length)} more`))
 async function askToRevoke(id) {
   const lease = await readLease(id);
   if (!lease) {
-    notify(`The lease ${id} has ended meanwhile.`);
+    notify(`Lease ${id} has already expired or been revoked.`);
     return;
   }
   const {keys_count: count} = lease;
-  const answer = await ask(`Revoke the lease ${id}?`, [
-    h('p', {}, count ? `This deletes ${keysText(count)} at once:` : 'It has no keys.'), listOfKeys(lease),
-    h('p', {}, 'A client that holds a lock with this lease, or waits for one, loses it.'),
-  ], [{value: 'revoke', text: count ? `Revoke, and delete ${keysText(count)}` : 'Revoke', kind: 'danger'}]);
+  const answer = await ask(`Revoke lease ${id}?`, [
+    h('p', {}, count ? `Revoking the lease immediately deletes ${keysText(count)}:` : 'No keys are attached to this lease.'),
+    listOfKeys(lease),
+    h('p', {}, 'If a client uses this lease to hold or wait for a lock, the client loses the lock or its place in the queue.'),
+  ], [{value: 'revoke', text: count ? `Revoke and delete ${keysText(count)}` : 'Revoke', kind: 'danger'}]);
   if (!answer)
     return;
   await revoke(id);
-  notify(`The lease ${id} is revoked.`);
+  notify(`Revoked lease ${id}.`);
 }
 
 function makeRow({id, keys_count: count}, update) {
@@ -54,14 +55,14 @@ const before = id => /^[1-9]\d*$/.test(id) ? String(BigInt(id) - 1n) : '';
 export function open(place, address) {
   let first = address.key;
   const body = h('tbody'), state = h('p', {class: 'hint', role: 'status'});
-  const toFirst = h('a', {href: addressOf('leases'), hidden: true}, 'First leases'), toNext = h('a', {hidden: true}, 'Next leases');
+  const toFirst = h('a', {href: addressOf('leases'), hidden: true}, 'First page'), toNext = h('a', {hidden: true}, 'Next page');
   const input = h('input', {type: 'search', id: 'lease-id', inputmode: 'numeric', value: first});
 
   async function update() {
     const shown = first;
     if (shown && !before(shown)) {
       body.replaceChildren();
-      setText(state, 'The id of a lease is a number, from 1.');
+      setText(state, 'A lease ID is a positive integer.');
       return;
     }
     try {
@@ -70,7 +71,7 @@ export function open(place, address) {
         return;
       showRows(body, items, {textOf: ({id, keys_count: count}) => `${id} ${count}`, make: item => makeRow(item, update),
                              update: setTimeLeft});
-      setText(state, items.length ? '' : first ? 'There are no leases from this id on.' : 'There are no leases.');
+      setText(state, items.length ? '' : first ? 'There are no leases with this ID or a higher one.' : 'There are no leases.');
       [toFirst.hidden, toNext.hidden] = [!first, !next];
       toNext.href = addressOf('leases', next && String(BigInt(next) + 1n));
     } catch (error) {
@@ -80,9 +81,9 @@ export function open(place, address) {
 
   input.addEventListener('change', () => go('leases', input.value.trim()));
   fill(place, h('h1', {}, 'Leases'),
-    h('p', {class: 'hint'}, 'Keys of a lease are deleted together when it expires, unless its client renews it. ' +
-      'Each lock, and each key that expires, has a lease, too.'),
-    h('div', {class: 'bar'}, h('label', {for: 'lease-id'}, 'From id'), input), state,
+    h('p', {class: 'hint'}, 'A lease expires unless its client renews it, and the keys attached to the lease are then deleted. ' +
+      'Locks and keys with a TTL also use leases.'),
+    h('div', {class: 'bar'}, h('label', {for: 'lease-id'}, 'Start at ID'), input), state,
     tableOf(['Lease', 'Keys', 'Time left'], body), h('div', {class: 'bar'}, toFirst, toNext));
   const ends = [every(REFRESH_MS, update), countDown(body)];
   return {

@@ -70,9 +70,9 @@ export function openLoad(place) {
     fill(tables, tableOf('Busiest clients', clients, row => [h('bdi', {}, readable(keyOf(row, 'client'))), ' ',
       h('span', {class: 'faint'}, row.address), ('prefix' in row || 'prefix_base64' in row) && linkOf(row, clients)]),
     tableOf('Busiest prefixes', prefixes, row => linkOf(row, prefixes)));
-    fill(note, clients.length + prefixes.length ? 'In the last 5 seconds. Work counts each request, each key that is passed over, ' +
-      'and each KiB.' : 'There were no requests for keys in the last 5 seconds.', missing.length > 0 && [' ',
-      h('strong', {}, `Not included: ${missing.join(', ')}.`), ' A node has no report while it is down or starts.']);
+    fill(note, clients.length + prefixes.length ? 'Rates over the last 5 seconds. Work is the sum of operations, keys touched ' +
+      'and KiB transferred.' : 'There were no requests for keys in the last 5 seconds.', missing.length > 0 && [' ',
+      h('strong', {}, `Not included: ${missing.join(', ')}.`), ' A node does not report its load while it is down or starting.']);
     [...tables.querySelectorAll('tbody tr')].find(row => row.dataset.id === focused)?.querySelector('a').focus({preventScroll: true});
   };
 }

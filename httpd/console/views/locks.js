@@ -13,27 +13,27 @@ import {action, cell, countDown, setText, setTimeLeft, showRows, tableOf, timeLe
 
 const REFRESH_MS = 1000;
 
-const clientText = ({client, lease}) => client || `a client without a name (lease ${lease})`;
+const clientText = ({client, lease}) => client || `unnamed client (lease ${lease})`;
 
 /* ---- releasing ---- */
 
 async function askToRelease({name, owner, queue}) {
   const lease = await readLease(owner.lease), title = readable(name), [next] = queue;
   if (!lease) {
-    notify(`${clientText(owner)} does not have ${title} any more.`);
+    notify(`${clientText(owner)} no longer holds the lock ${title}.`);
     return;
   }
   const answer = await ask(`Release the lock ${title}?`, [
-    h('p', {}, h('strong', {}, clientText(owner)), ' does not notice before it renews the lock, or the lock expires: in at most ',
-      secondsText(Math.ceil(lease.remaining_s)), '. Until then, it may go on with what the lock protects.'),
-    h('p', {}, next ? ['The next in the queue is ', h('strong', {}, clientText(next)), ', and gets the lock at once.']
-      : 'Nobody waits, so the lock will be free.'),
-    lease.keys.length > 0 && [h('p', {}, 'These keys belong to the same lease, and are deleted:'), listOfKeys(lease)],
+    h('p', {}, 'The owner, ', h('strong', {}, clientText(owner)), ', is not notified. It may keep using the protected resource until ',
+      `its next renewal fails or its lease runs out, which takes at most ${secondsText(Math.ceil(lease.remaining_s))}.`),
+    h('p', {}, next ? ['The next client in the queue, ', h('strong', {}, clientText(next)), ', acquires the lock immediately.']
+      : 'No client is waiting, so the lock will be free.'),
+    lease.keys.length > 0 && [h('p', {}, 'These keys are attached to the same lease and will be deleted:'), listOfKeys(lease)],
   ], [{value: 'release', text: 'Release', kind: 'danger'}]);
   if (!answer)
     return;
   await revoke(owner.lease);
-  notify(`${clientText(owner)} does not have ${title} any more.`);
+  notify(`${clientText(owner)} no longer holds the lock ${title}.`);
 }
 
 /* ---- the table ---- */
@@ -45,7 +45,7 @@ function makeRow(lock, update) {
     await update();
   };
   return h('tr', {}, h('th', {scope: 'row', class: 'mono'}, title),
-    cell('Held by', owner.client ? h('strong', {}, owner.client) : h('span', {class: 'faint'}, 'a client without a name'),
+    cell('Held by', owner.client ? h('strong', {}, owner.client) : h('span', {class: 'faint'}, 'unnamed client'),
       h('div', {class: 'faint'}, `fencing token ${owner.fence}, `,
         h('a', {href: addressOf('leases', owner.lease)}, `lease ${owner.lease}`))),
     cell('Time left', timeLeft()),
@@ -81,7 +81,7 @@ function searcher() {
 function stateText({items, next, isPartial}, text) {
   if (!items.length)
     return !text ? 'No client holds a lock.'
-      : `No client holds a lock whose name ${isPartial ? 'begins with' : 'contains'} this text.`;
+      : `No client holds a lock whose name ${isPartial ? 'starts with' : 'contains'} this text.`;
   return !next ? ''
     : `These are the first ${items.length.toLocaleString()} locks. Enter a prefix to find others.`;
 }
@@ -107,16 +107,16 @@ export function open(place, address) {
     } catch (error) {
       body.replaceChildren();
       showProblem(state, error.status === 403 && !text
-        ? new Error('Your token may show only some locks. Enter their prefix, for example app/.') : error);
+        ? new Error('Your token does not have permission to list all locks. Enter a prefix that it may read, for example app/.') : error);
     }
   }
 
   input.addEventListener('input', () => replaceAddress('locks', keyOfText(input.value)));
   fill(place, h('h1', {}, 'Locks'),
-    h('p', {class: 'hint'}, 'These are native locks. The locks of etcd clients are separate: they are keys below NAME/, and do ' +
-      'not exclude a native lock of the same name.'),
+    h('p', {class: 'hint'}, 'This page lists the locks of the HTTP API. Locks of etcd clients are independent of these, even if ' +
+      'the names are the same. An etcd lock appears under Keys, as a folder with the lock’s name.'),
     h('div', {class: 'bar'}, h('label', {for: 'lock-name'}, 'Find a lock'), input), state,
-    tableOf(['Lock', 'Held by', 'Time left', 'Queue'], body));
+    tableOf(['Lock', 'Held by', 'Time left', 'Waiting'], body));
   const ends = [every(REFRESH_MS, update), countDown(body)];
   return {
     show(next) {

@@ -15,14 +15,14 @@ const warn = text => h('p', {class: 'problem', role: 'alert'}, text);
 /** What is true when only `voters` vote, with a warning if they could not agree to anything. */
 function describeAfter(voters) {
   const majority = majorityOf(voters);
-  return [h('p', {}, `Afterwards: ${describeMajority(majority)}`), majority.spare < 0 && warn(
-    'The quorum would be lost: reads still work, but nothing can be changed any more, not even the members.')];
+  return [h('p', {}, `After this change: ${describeMajority(majority)}`), majority.spare < 0 && warn(
+    'The cluster would lose its quorum. It would serve only stale reads, and accept no writes or membership changes.')];
 }
 
 /** A warning if there is no majority even now. */
 function warnNow(cluster) {
   return majorityOf(votersOf(cluster)).spare < 0 &&
-    warn('There is no quorum now. This change has to wait for it, like any other.');
+    warn('The cluster has no quorum. This change is not possible until enough nodes are reachable again.');
 }
 
 /* ---- remove, transfer ---- */
@@ -31,8 +31,8 @@ export async function removeNode(cluster, {id}) {
   const others = cluster.members.filter(member => member.id !== id);
   const answer = await ask(`Remove ${id}?`, [
     describeAfter(votersOf({members: others})), warnNow(cluster),
-    h('p', {}, `Then switch ${id} off. To use it again, first move its data_dir aside.`),
-    id === cluster.node_id && h('p', {}, 'This page comes from this node. Continue in the console of another one: ',
+    h('p', {}, `Stop ${id} after you have removed it. To add the node again later, first move its old data_dir aside.`),
+    id === cluster.node_id && h('p', {}, `${id} serves this page. After the removal, use the console of another node: `,
       others.filter(member => member.reachable).map(member =>
         [h('a', {href: `${member.http_url}/#/cluster`}, member.id), ' '])),
   ], [{value: 'remove', text: `Remove ${id}`, kind: 'danger'}]);
@@ -45,13 +45,13 @@ export async function removeNode(cluster, {id}) {
 
 export async function makeLeader(cluster, {id}) {
   const answer = await ask(`Make ${id} the leader?`, [
-    h('p', {}, `The quorum stays as it is. ${describeMajority(majorityOf(votersOf(cluster)))}`), warnNow(cluster),
-    h('p', {}, 'Changes wait for a moment, until the new leader has begun.'),
+    h('p', {}, `The quorum does not change. ${describeMajority(majorityOf(votersOf(cluster)))}`), warnNow(cluster),
+    h('p', {}, 'Writes pause briefly while the new leader takes over.'),
   ], [{value: 'transfer', text: `Make ${id} the leader`, kind: 'primary'}]);
   if (answer)
     await attempt(async () => {
       await postJson('/transfer', {ID: id});
-      notify(`${id} leads.`);
+      notify(`${id} is now the leader.`);
     });
 }
 
@@ -64,11 +64,11 @@ function waitFor(id, isNew, tell, onend) {
     const member = cluster.members.find(each => each.id === id);
     isNew ||= !member?.reachable; // otherwise this is still the old one
     if (!member || !isNew || !member.reachable)
-      tell(isNew ? `Waiting for ${id}…` : `The old ${id} still runs: stop it.`);
+      tell(isNew ? `Waiting for ${id} to join …` : `The old ${id} is still running. Stop it first.`);
     else if (cluster.snapshot?.node_id === id)
       tell(`${cluster.snapshot.message}.`);
     else if (member.suffrage !== 'voter' || member.lag_entries)
-      tell(`${id} is receiving the data, and votes as soon as it has them.`);
+      tell(`${id} is copying the data, and becomes a voter once it has caught up.`);
     else
       onend(cluster);
   });
@@ -86,13 +86,13 @@ function joinForm(id) {
   const address = h('input', {id: 'raft-address', placeholder: '10.0.0.4:7001', spellcheck: 'false'});
   const answer = h('div');
   const join = async () => {
-    fill(answer, 'Adding it…');
+    fill(answer, 'Adding the node …');
     await postJson('/join', {ID: id.value.trim(), RaftAddr: address.value.trim()}).then(() => fill(answer), error =>
       showProblem(answer, error));
   };
-  return h('details', {}, h('summary', {}, 'It already runs, but without seeds'),
+  return h('details', {}, h('summary', {}, 'Add a node that is already running without seeds'),
     h('label', {for: 'raft-address'}, 'Raft address (raft_addr)'), address, answer,
-    h('div', {class: 'actions'}, h('button', {type: 'button', onclick: join}, 'Add it')));
+    h('div', {class: 'actions'}, h('button', {type: 'button', onclick: join}, 'Add this node')));
 }
 
 function showWay({text, lines}) {
@@ -121,7 +121,7 @@ async function setUp(cluster, old, title, texts) {
     stop?.();
     stop = waitFor(name, !old, text => { progress.textContent = text; }, now => {
       progress.closest('dialog').close();
-      notify(`${name} is a member. ${describeMajority(majorityOf(votersOf(now)))}`);
+      notify(`${name} has joined the cluster. ${describeMajority(majorityOf(votersOf(now)))}`);
     });
   };
   id.addEventListener('change', update);
@@ -138,14 +138,15 @@ export function addNode(cluster) {
   const after = [...votersOf(cluster), {reachable: true}];
   return setUp(cluster, null, 'Add a node', [describeAfter(after), warnNow(cluster),
     after.length % 2 === 0 &&
-      h('p', {}, `As many may fail as with ${after.length - 1}. Add another one, too: then one more may fail.`)]);
+      h('p', {}, `A cluster of ${after.length} nodes tolerates no more failures than a cluster of ${after.length - 1}. ` +
+        `To tolerate one more failure, grow the cluster to ${after.length + 1} nodes.`)]);
 }
 
 export function replaceNode(cluster, old) {
   const others = cluster.members.filter(member => member !== old);
   const meanwhile = majorityOf(votersOf({members: [...others, {...old, reachable: false}]}));
   return setUp(cluster, old, `Replace ${old.id}`, [
-    h('p', {}, 'If its machine or its disk is lost, another one takes its place, with the same node_id and an empty ' +
-      `data_dir. Until it has all data: ${describeMajority(meanwhile)}`),
-    meanwhile.spare < 0 && warn('The others have no quorum. Without it, the node cannot be replaced.')]);
+    h('p', {}, 'Replace a node if its machine or disk is lost. The new node starts with the same node_id and an empty data_dir.'),
+    h('p', {}, `Until the new node has copied the data: ${describeMajority(meanwhile)}`),
+    meanwhile.spare < 0 && warn(`${old.id} cannot be replaced, because the other nodes do not form a quorum.`)]);
 }

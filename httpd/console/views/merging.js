@@ -11,7 +11,7 @@ const linesOf = bytes => textOfBytes(bytes)?.match(/[^\n]*\n|[^\n]+$/g) ?? [];
 /* Three choices for lines that both have changed. */
 function conflictOf({mine, theirs}, index) {
   const choices = {mine: ['Your lines', mine], theirs: ['Their lines', theirs], both: ['Both', [...theirs, ...mine]]};
-  return h('fieldset', {}, h('legend', {}, `Both have changed these lines (${index + 1})`),
+  return h('fieldset', {}, h('legend', {}, `Conflict ${index + 1}: choose which lines to keep`),
     Object.entries(choices).map(([value, [title, lines]]) => h('label', {class: 'choice'},
       h('input', {type: 'radio', name: `conflict${index}`, value, checked: value === 'mine'}), title,
       h('pre', {}, lines.join('') || '(no lines)'))));
@@ -23,11 +23,11 @@ export async function askToMerge(key, base, mine, theirs) {
   const merged = isText && theirs.revision ? merge(linesOf(base.bytes), linesOf(mine), linesOf(theirs.bytes)) : null;
   const conflicts = merged?.filter(piece => !Array.isArray(piece)) ?? [];
   const fields = conflicts.map(conflictOf);
-  const answer = await ask(`Somebody else has ${theirs.revision ? 'changed' : 'deleted'} ${readable(key)}`, [
+  const answer = await ask(`Another client has ${theirs.revision ? 'changed' : 'deleted'} ${readable(key)}`, [
     h('h3', {}, 'Their change'), showDifference(base.revision ? base.bytes : null, theirs.revision ? theirs.bytes : null),
     h('h3', {}, 'Your change'), showDifference(base.revision ? base.bytes : null, mine),
     fields,
-    h('p', {class: 'hint'}, 'Nothing is saved yet: the editor will show the result.'),
+    h('p', {class: 'hint'}, 'Your choice only updates the editor. Nothing is written until you save.'),
   ], [{value: 'theirs', text: 'Take theirs'}, {value: 'mine', text: 'Keep mine', kind: merged ? '' : 'primary'},
     ...merged ? [{value: 'merge', text: 'Merge both', kind: 'primary'}] : []]);
   if (answer !== 'merge')

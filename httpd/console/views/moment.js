@@ -41,11 +41,11 @@ export function openMoment(place, address) {
                             onchange: () => field.value && choose(atOf(new Date(field.value)))});
   const slider = h('input', {type: 'range', min: 0, max: STEPS, 'aria-label': 'Time'});
   const title = h('span', {role: 'status'});
-  const oldest = h('button', {hidden: true, onclick: () => choose(atOf(begin))}, 'Show the oldest moment');
+  const oldest = h('button', {hidden: true, onclick: () => choose(atOf(begin))}, 'Show the oldest state');
   const from = h('span', {class: 'faint'});
   const past = h('div', {class: 'past bar'}, title, oldest, from, slider, h('span', {class: 'faint'}, 'now'), field,
     h('button', {class: 'primary', onclick: () => choose(null)}, 'Back to now'));
-  place.append(h('div', {class: 'bar', role: 'group', 'aria-label': 'Which moment is shown'},
+  place.append(h('div', {class: 'bar', role: 'group', 'aria-label': 'Point in time'},
     h('span', {class: 'faint label'}, 'Show keys as of'), now,
     choices.map(([text, ms]) => h('button', {onclick: () => choose(atOf(Date.now() - ms))}, text)),
     h('button', {onclick: chooseOther}, 'Other time …'), deleted), past);
@@ -67,7 +67,7 @@ export function openMoment(place, address) {
     begin = await beginOfHistory();
     const isRevision = /^\d+$/.test(at), time = isRevision ? await timeOf(Number(at)) : new Date(at);
     if (isNaN(time))
-      throw new Error('The address has an invalid time.');
+      throw new Error('The URL contains an invalid time.');
     oldest.hidden = isRevision || !begin || time >= begin;
     slider.hidden = !begin;
     fill(from, begin ? timeText(begin) : '');
@@ -75,8 +75,8 @@ export function openMoment(place, address) {
     slider.value = stepOfTime(begin, Math.max(time, begin));
     slider.setAttribute('aria-valuetext', time ? timeText(time) : '');
     fill(title, oldest.hidden
-      ? [h('strong', {}, `You see the past: ${time ? timeText(time) : `revision ${at}`}`), time && `, ${ago(time)}`]
-      : [h('strong', {}, `The history of this node begins at ${timeText(begin)}`), `, ${ago(begin)}`]);
+      ? [h('strong', {}, `Showing keys as of ${isRevision ? `revision ${at}` : timeText(time)}`), time && ` (${ago(time)})`]
+      : [h('strong', {}, `This node’s history only goes back to ${timeText(begin)}`), ` (${ago(begin)})`]);
   }
 
   function show(next) {

@@ -9,27 +9,27 @@ const sum = values => values.reduce((a, b) => a + b, 0);
 
 function stateOf(member, cluster) {
   if (!member.http_url)
-    return ['warn', 'has not started yet'];
+    return ['warn', 'not started yet'];
   if (!member.reachable)
     return ['warn', 'unreachable'];
   if (snapshotOf(cluster, member.id))
     return ['warn', snapshotOf(cluster, member.id)];
   if (member.lag_entries)
-    return ['warn', `is behind, because ${member.lag_reason}`];
+    return ['warn', `behind the leader, because ${member.lag_reason}`];
   if (conditionsOf(member).length)
     return ['warn', conditionsOf(member)[0].message];
-  return ['good', member.suffrage === 'voter' ? 'healthy' : 'is new, and does not vote yet'];
+  return ['good', member.suffrage === 'voter' ? 'healthy' : 'learner (does not vote yet)'];
 }
 
 function describeRestarts(daemons) {
   const restarted = Object.entries(daemons).filter(([, daemon]) => daemon.restarts);
   const texts = restarted.map(([name, {restarts, uptime_s: uptime}]) =>
-    `${name} ${restarts}` + (uptime === undefined ? '' : `, the last ${duration(uptime * 1000)} ago`));
+    `${name}: ${restarts}` + (uptime === undefined ? '' : ` (last ${duration(uptime * 1000)} ago)`));
   return texts.join('; ') || 'none';
 }
 
 function describeDisk({disk_free_bytes: free, disk_bytes: all}) {
-  return all && `${size(free)} free, ${Math.floor(100 * free / all)} %`;
+  return all && `${size(free)} free (${Math.floor(100 * free / all)}%)`;
 }
 
 /** [name, value]: without a value, nothing is known. */

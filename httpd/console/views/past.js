@@ -25,7 +25,7 @@ function showKey(place, [difference]) {
   const text = `This key was ${kindOf(difference)} ${time ? ago(time) : 'since then'}.`;
   const restoreIt = () => attempt(() => restore([difference]));
   fill(place, h('div', {class: 'bar'}, h('strong', {}, text),
-    h('button', {class: 'primary', onclick: restoreIt}, old ? 'Restore this value' : 'Delete this key again')),
+    h('button', {class: 'primary', onclick: restoreIt}, old ? 'Restore this value' : 'Delete this key')),
   h('details', {open: true}, h('summary', {}, 'What has changed since then'), showDifference(old?.bytes, now?.bytes)));
 }
 
@@ -42,8 +42,8 @@ function lineOf(difference, at) {
 /* Most revisions change none of the keys, so a revision is dated by the next one that does. */
 function momentText(at, revision, [{firstTime}]) {
   const isRevision = Number(at) === revision, time = isRevision ? firstTime : new Date(at);
-  return `This goes back to revision ${revision}` +
-    (time?.getTime() ? `: the state ${isRevision ? 'until' : 'at'} ${timeText(time)}, ${ago(time)}.` : '.');
+  return `The keys will be restored to revision ${revision}` +
+    (time?.getTime() ? `, as they were ${isRevision ? 'until' : 'at'} ${timeText(time)} (${ago(time)}).` : '.');
 }
 
 function showFolder(place, prefix, differences, at, revision) {
@@ -51,11 +51,11 @@ function showFolder(place, prefix, differences, at, revision) {
   const countOf = kind => differences.filter(difference => kindOf(difference) === kind).length;
   const counts = Object.keys(signs).filter(countOf).map(kind => `${keysText(countOf(kind))} ${kind}`).join(', ');
   if (!differences.length) {
-    fill(place, h('p', {}, `Nothing has changed in ${name} since then.`));
+    fill(place, h('p', {}, `No keys ${prefix ? `in ${name} ` : ''}have changed since then.`));
     return;
   }
   const restoreAll = () => attempt(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
-    [momentText(at, revision, differences), 'To export the present keys, choose “Back to now” first.']));
+    [momentText(at, revision, differences), 'To export the current values first, cancel and choose “Back to now”.']));
   const left = differences.length - SHOWN_MAX;
   fill(place, h('div', {class: 'bar'}, h('strong', {}, `Since then: ${counts}.`),
     h('button', {class: 'primary', onclick: restoreAll}, prefix ? 'Restore this folder' : 'Restore all keys')),
@@ -75,7 +75,7 @@ export function openPast(place, address) {
     else
       showKey(place, differences);
   };
-  fill(place, h('p', {class: 'faint'}, 'Comparing with now …'));
+  fill(place, h('p', {class: 'faint'}, 'Comparing with the current state …'));
   show().catch(error => {
     if (error.status === 410)
       fill(place); // views/moment.js says it

@@ -61,7 +61,7 @@ export function makePlot({title, format, onchoose}) {
 
   function describe() {
     const at = chosen ?? data.times.length - 1;
-    const texts = data.lines.map(({name, values}) => `${name}: ${isKnown(values[at]) ? format(values[at]) : 'none'}`);
+    const texts = data.lines.map(({name, values}) => `${name}: ${isKnown(values[at]) ? format(values[at]) : 'no data'}`);
     const event = data.marks.find(mark => mark.at === at)?.text;
     fill(when, timeText(data.times[at]));
     [...legend.children].forEach((item, line) => { item.lastChild.textContent = texts[line]; });

@@ -65,7 +65,7 @@ function leadersOf(times, members) {
   let leader = null;
   return times.flatMap((_, at) => {
     const next = members.find(({id, samples}) => samples[at]?.is_leader && id !== leader)?.id;
-    const marks = next && leader ? [{at, text: `${next} leads`}] : [];
+    const marks = next && leader ? [{at, text: `new leader: ${next}`}] : [];
     leader = next ?? leader;
     return marks;
   });
@@ -93,9 +93,9 @@ export function openPlots(place) {
   };
   const plots = kinds.map(({title}) => makePlot({title, format: number, onchoose: choose}));
   const select = h('select', {id: 'plots-node', onchange: () => go('cluster', '', {node: select.value})});
-  const tables = h('div', {class: 'tables', tabindex: 0, role: 'group', 'aria-label': 'The values'});
+  const tables = h('div', {class: 'tables', tabindex: 0, role: 'group', 'aria-label': 'Plot data'});
   const showTables = () => fill(tables, details.open && shown.map((data, at) => tableOf(kinds[at].title, data)));
-  const details = h('details', {ontoggle: showTables}, h('summary', {}, 'The values as tables'), tables);
+  const details = h('details', {ontoggle: showTables}, h('summary', {}, 'Show the plots as tables'), tables);
   place.append(
     h('div', {class: 'bar'}, h('h2', {}, `The last ${MINUTES} minutes`),
       h('label', {for: 'plots-node'}, 'Node'), select),

@@ -6,17 +6,17 @@ import {h} from '../core/dom.js';
 const ID = /^(?!\.+$)[A-Za-z0-9._-]{1,64}$/; // no browser sends '..' as a part of a path
 const PREFIXES_MAX = 64, KEY_MAX = 1024; // of a token; bytes
 
-const keysText = prefix => prefix ? ['keys that begin with ', h('code', {}, readable(keyOfText(prefix)))] : 'all keys';
+const keysText = prefix => prefix ? ['keys that start with ', h('code', {}, readable(keyOfText(prefix)))] : 'all keys';
 
 /** A list of what the token allows. */
 export function showRights({read, write, cluster, tokens}) {
   const both = read.filter(prefix => write.includes(prefix));
   const only = (verb, prefixes) => prefixes.filter(prefix => !both.includes(prefix)).map(prefix => [verb, keysText(prefix)]);
   const lines = [
-    ...both.map(prefix => ['reads and writes ', keysText(prefix)]), ...only('reads ', read), ...only('writes ', write),
-    cluster && 'adds and removes nodes', tokens && 'creates and deletes tokens, and can so give itself all permissions',
+    ...both.map(prefix => ['read and write ', keysText(prefix)]), ...only('read ', read), ...only('write ', write),
+    cluster && 'add and remove nodes', tokens && 'create and delete tokens, including tokens with all permissions',
   ].filter(Boolean);
-  return h('ul', {class: 'allowed'}, lines.length ? lines.map(line => h('li', {}, line)) : h('li', {}, 'nothing'));
+  return h('ul', {class: 'allowed'}, lines.length ? lines.map(line => h('li', {}, line)) : h('li', {}, 'none'));
 }
 
 /* Which keys the token may read, or write. */
@@ -26,7 +26,7 @@ function prefixesField(id, verb, isAll) {
   const these = h('div', {hidden: isAll}, h('label', {for: id}, 'Prefixes, one per line'), some);
   all.addEventListener('change', () => { these.hidden = all.checked; });
   return {
-    element: h('fieldset', {}, h('legend', {}, `Keys and locks that it may ${verb}`),
+    element: h('fieldset', {}, h('legend', {}, `May ${verb} keys and locks`),
       h('label', {class: 'choice'}, all, ' All'), these),
     get value() { return all.checked ? [''] : [...new Set(some.value.split('\n').map(line => line.trim()).filter(Boolean))]; },
   };
@@ -34,19 +34,19 @@ function prefixesField(id, verb, isAll) {
 
 function problemOf({id, read, write, cluster, tokens}, known) {
   const long = [...read, ...write].find(prefix => new TextEncoder().encode(prefix).length > KEY_MAX);
-  return !ID.test(id) ? 'The name must have 1 to 64 letters without accents, digits, dots, underscores or hyphens.'
+  return !ID.test(id) ? 'The name must consist of 1 to 64 ASCII letters, digits, dots, underscores or hyphens.'
     : known.some(token => token.id === id) ? `There is already a token with the name ${id}.`
     : !read.length && !write.length && !cluster && !tokens ? 'Choose at least one permission.'
-    : read.length + write.length > PREFIXES_MAX ? `A token has at most ${PREFIXES_MAX} prefixes.`
-    : long ? `This is longer than a key can be: ${long.slice(0, 40)}…` : '';
+    : read.length + write.length > PREFIXES_MAX ? `A token can have at most ${PREFIXES_MAX} read and write prefixes in total.`
+    : long ? `This prefix exceeds the key size limit of ${KEY_MAX} bytes: ${long.slice(0, 40)}…` : '';
 }
 
 /* What is allowed, but may not be meant. */
 function hintOf({read, write, tokens}, known) {
   const open = [...read, ...write].find(prefix => prefix && !prefix.endsWith('/'));
-  return !known.length && !tokens ? 'This is the first token, and it cannot create others. That is then possible only on ' +
-      'the machine of a node.'
-    : open ? `${open} also allows ${open}2 and ${open}-old/. For a folder only, enter ${open}/` : '';
+  return !known.length && !tokens ? 'This first token will not have permission to create tokens. You will be able to create ' +
+      'more tokens only with conure-repl --data-dir on a node’s machine.'
+    : open ? `The prefix ${open} also matches ${open}2 and ${open}-old/. To match only the folder, enter ${open}/` : '';
 }
 
 /** The form for a further token, which calls submit(token, isUsed). The first one should have all permissions, and this tab has to
@@ -63,7 +63,7 @@ export function rightsForm(known, submit) {
                           tokens: tokens.checked});
   const form = h('form', {class: 'rights', oninput: () => { hint.textContent = hintOf(valueOf(), known); }},
     h('label', {for: 'token-id'}, 'Name'), id, read.element, write.element, choice(cluster, 'May add and remove nodes'),
-    choice(tokens, 'May create and delete tokens, and so give itself all permissions'),
+    choice(tokens, 'May create and delete tokens, including tokens with all permissions'),
     choice(isUsed, 'Use the new token in this tab'), hint, problem, h('button', {class: 'primary'}, 'Create the token'));
   form.addEventListener('submit', event => {
     event.preventDefault();

@@ -78,7 +78,7 @@ export function makeSearch(onShow) {
       }
     }
     showResults(found);
-    state.textContent = more ? `The first ${count} keys` : count ? `Found: ${count}` : 'Nothing was found.';
+    state.textContent = more ? `Showing the first ${count} matches` : count ? `Matches: ${count}` : 'No matches';
     markCurrent();
   }
 

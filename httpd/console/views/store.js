@@ -15,7 +15,7 @@ const PARTS = [['Keys', 'keys_bytes'], ['History', 'history_bytes'], ['Free page
 /** @param {{oldest_time?: string, undo_reach?: string}} status */
 function reachOf({oldest_time: time, undo_reach: reach}) {
   if (time)
-    return `Undo reaches back to ${timeText(time)}, ${ago(new Date(time))}.`;
+    return `You can undo changes made since ${timeText(time)} (${ago(new Date(time))}).`;
   return reach ? 'Nothing can be undone, because the history is empty.' : '';
 }
 
@@ -24,7 +24,7 @@ function reachOf({oldest_time: time, undo_reach: reach}) {
 export function openStore(place) {
   const title = h('h2'), body = h('tbody'), reach = h('p');
   fill(place, title, h('table', {class: 'shares'}, body), reach, h('p', {},
-    h('a', {href: addressOf('keys', '', {order: 'size'})}, 'Show what fills it')));
+    h('a', {href: addressOf('keys', '', {order: 'size'})}, 'Show the largest folders and keys')));
   return every(POLL_MS, async () => {
     if ((await readablePrefixes())[0] !== '')
       return;
@@ -32,7 +32,7 @@ export function openStore(place) {
     place.hidden = !file;
     if (!file)
       return;
-    fill(title, `The store of this node has ${size(file.bytes)}`);
+    fill(title, `Store size on this node: ${size(file.bytes)}`);
     fill(body, PARTS.map(([name, field]) =>
       h('tr', {}, h('th', {scope: 'row'}, name, shareOf(file[field], file.bytes)), h('td', {class: 'number'}, size(file[field])))));
     fill(reach, reachOf(await getJson('/status')));

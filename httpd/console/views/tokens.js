@@ -18,16 +18,17 @@ async function copy(input) {
   input.select();
   try {
     await navigator.clipboard.writeText(input.value);
-    notify('The token is copied.');
+    notify('Copied the token to the clipboard.');
   } catch {
-    notify('This browser does not let the page copy. The token is selected: press Ctrl-C, or ⌘C.');
+    notify('The browser denied access to the clipboard. Press Ctrl+C or ⌘C to copy the selected token.');
   }
 }
 
 function showSecret(place, {id, token}) {
   const input = h('input', {id: 'secret', readonly: true, class: 'mono', value: token});
-  fill(place, h('section', {class: 'secret', 'aria-label': 'The new token'}, h('h2', {}, `The token ${id} is created`),
-    h('p', {}, 'Copy it now: it is shown only once. Programs send it as ', h('code', {}, 'Authorization: Bearer …')),
+  fill(place, h('section', {class: 'secret', 'aria-label': 'The new token'}, h('h2', {}, `Created the token ${id}`),
+    h('p', {}, 'Copy the token now, because it is shown only once. Clients send it in the header ',
+      h('code', {}, 'Authorization: Bearer TOKEN'), '.'),
     h('label', {for: 'secret'}, 'Token'), h('div', {class: 'bar'}, input,
       h('button', {type: 'button', class: 'primary', onclick: () => copy(input)}, 'Copy'),
       h('button', {type: 'button', onclick: () => fill(place)}, 'I have stored it'))));
@@ -39,36 +40,38 @@ function showSecret(place, {id, token}) {
 
 function warningOf(token, tokens) {
   if (tokens.length === 1)
-    return ['This is the last token. Without it, everybody on the machines of the nodes may do everything, ',
-            'so it can be deleted only there: ',
+    return ['This is the last token. Deleting it can turn authentication off, which gives every client on a node’s machine full access. ',
+            'For that reason, you can delete it only by running this command on a node’s machine: ',
             h('code', {}, `conure-repl --data-dir DIRECTORY token delete ${token.id}`)];
   if (token.tokens && !tokens.some(other => other !== token && other.tokens))
-    return 'No other token can create and delete tokens. Afterwards, this is possible only on the machine of a node.';
+    return 'No other token has permission to manage tokens. If you delete this token, you can create and delete tokens only with ' +
+      'conure-repl --data-dir on a node’s machine.';
   return null;
 }
 
 async function askToDelete(token, tokens) {
   const isLast = tokens.length === 1, warning = warningOf(token, tokens);
   const answer = await ask(`Delete the token ${token.id}?`, [
-    !isLast && h('p', {}, 'Programs that use it are refused from then on. This cannot be undone: a new token has another ' +
-      'secret. It allows:'),
+    !isLast && h('p', {}, 'Clients that use this token will be rejected. You cannot undo this, because a new token with the same ' +
+      'name has a different secret. The token has these permissions:'),
     !isLast && showRights(token),
-    token.id === usedToken() && h('p', {class: 'problem'}, 'This tab uses this token. It will ask you for another one.'),
+    !isLast && token.id === usedToken() &&
+      h('p', {class: 'problem'}, 'You are using this token in this tab. If you delete it, the console will ask for another token.'),
     warning && h('p', {class: 'problem'}, warning),
   ], isLast ? [] : [{value: 'delete', text: 'Delete', kind: 'danger'}]);
   if (!answer)
     return;
   await send('DELETE', `/tokens/${token.id}`);
-  notify(`The token ${token.id} is deleted.`);
+  notify(`Deleted the token ${token.id}.`);
 }
 
 /* ---- the list ---- */
 
 const noTokens = () => [
-  h('p', {}, h('strong', {}, 'There is no token yet.'),
-    ' Everybody on the machines of the nodes may do everything, and clients on other machines are refused.'),
-  h('p', {class: 'problem'}, 'From the first token on, every client needs one, also those that work now without.'),
-  h('p', {}, 'So create a token with all permissions first, use it in this tab, and then create one for each program.'),
+  h('p', {}, h('strong', {}, 'There are no tokens yet.'),
+    ' Clients on a node’s own machine have full access, and clients on other machines are rejected.'),
+  h('p', {class: 'problem'}, 'Once you create a token, every client must authenticate.'),
+  h('p', {}, 'First create a token with all permissions, which this tab will use. Then create a token for each application.'),
 ];
 
 function showTokens(place, tokens, update) {
@@ -110,8 +113,8 @@ export function open(place) {
       showSecret(secret, created);
       tokens = null;
     } catch (error) {
-      throw [0, 504].includes(error.status) ? new Problem(504, `It is unknown whether the token ${token.id} was created. ` +
-        'If it appears in the list, delete it and create another one.') : error;
+      throw [0, 504].includes(error.status) ? new Problem(504, `The node did not confirm that it created the token ${token.id}. ` +
+        'If the token appears in the list, delete it and create it again, because its secret is lost.') : error;
     } finally {
       await update();
     }

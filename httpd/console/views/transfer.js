@@ -9,7 +9,7 @@ import {commonFolder} from '../core/folder.js';
 import {readAll} from '../core/present.js';
 import {describe} from '../core/restore.js';
 import {readableParts} from '../core/scope.js';
-import {keysText, offerUndo} from '../core/undo.js';
+import {keysText, offerUndo, skippedText} from '../core/undo.js';
 import {writeAll} from '../core/write.js';
 
 const FILE_MAX = 256 << 20; // the page keeps the file and what it replaces in memory
@@ -33,7 +33,7 @@ async function readLines(folder, at, {signal, show}) {
       else
         parts.push(JSON.stringify(line) + '\n');
     if (!end)
-      throw new Problem(0, 'The node has interrupted its answer.');
+      throw new Problem(0, 'The node’s response ended unexpectedly.');
     count += end.count;
     if (!end.more)
       prefixes.shift();
@@ -57,8 +57,9 @@ export async function exportFolder(folder, {at} = {}) {
 async function chooseFile(folder) {
   const input = h('input', {type: 'file', id: 'import-file', required: true});
   const answer = await ask(`Import into ${nameOf(folder)}`, [h('label', {for: 'import-file'}, 'File'), input,
-    h('p', {class: 'hint'}, 'An export of this page or of conure-repl, the output of etcdctl get -w json or consul kv ' +
-      'export, or CSV with the first line key,value. You will see what it changes before anything is written.')],
+    h('p', {class: 'hint'}, 'You can import an export from the console or conure-repl, the output of ',
+      h('code', {}, 'etcdctl get -w json'), ' or ', h('code', {}, 'consul kv export'), ', or a CSV file with the header ',
+      h('code', {}, 'key,value'), '. You can review the changes before anything is written.')],
   [{value: 'read', text: 'Continue', kind: 'primary'}]);
   if (!answer)
     return null;
@@ -79,7 +80,7 @@ async function placeEntries(folder, entries) {
       '. The first one is ', h('strong', {class: 'mono'}, readable(example)), '.'),
   ], [
     {value: 'same', text: `Keep the names: ${readable(example)}`},
-    {value: 'here', text: `Put them here: ${readable(placed(example))}`, kind: 'primary'},
+    {value: 'here', text: `Import into this folder: ${readable(placed(example))}`, kind: 'primary'},
   ]);
   return answer === 'here' ? new Map([...entries].map(([key, bytes]) => [placed(key), bytes])) : answer && entries;
 }
@@ -88,7 +89,7 @@ async function placeEntries(folder, entries) {
 async function compare(entries, {signal, show}) {
   const now = await readAll([...entries.keys()], done => {
     signal.throwIfAborted();
-    show(`Comparing with the present values: ${keysText(done)}`, done / entries.size);
+    show(`Comparing with the current values: ${keysText(done)}`, done / entries.size);
   });
   return [...entries].map(([key, bytes]) => ({key, old: {bytes}, now: now.get(key) ?? null}))
     .filter(({old, now: present}) => !present || !isEqual(old.bytes, present.bytes));
@@ -99,7 +100,7 @@ async function confirm(file, {entries, notes, differences}) {
   return await ask(`Import ${file.name}`, [
     notes.length > 0 && h('ul', {class: 'problem'}, notes.map(note => h('li', {}, note))),
     describe(differences, {restored: 'created'}),
-    same > 0 && h('p', {}, `${keysText(same)} will be left alone: the value is the same already.`),
+    same > 0 && h('p', {}, `${keysText(same)} will be skipped, because the stored value is identical.`),
   ], differences.length ? [{value: 'import', text: `Import ${keysText(differences.length)}`, kind: 'primary'}] : []);
 }
 
@@ -124,9 +125,9 @@ function write(differences, done) {
 
 async function askToContinue(error, done) {
   return await ask('The import is not complete', [
-    h('p', {class: 'problem'}, error.name === 'AbortError' ? 'You have stopped it.' : error.message),
-    h('p', {}, `Written so far: ${keysText(done.length)}. You can continue now, or import the same file again later: ` +
-      'what is already there is left alone.'),
+    h('p', {class: 'problem'}, error.name === 'AbortError' ? 'You stopped the import.' : error.message),
+    h('p', {}, `Written so far: ${keysText(done.length)}. You can continue now, or import the same file again later. ` +
+      'Keys that were already imported will be skipped.'),
   ], [{value: 'continue', text: 'Continue', kind: 'primary'}]);
 }
 
@@ -148,8 +149,8 @@ async function writeUntilDone(differences) {
 
 function report({done, isComplete}, count) {
   const kept = isComplete ? count - done.length : 0;
-  const text = `Imported: ${keysText(done.length)}${isComplete ? '' : ` of ${count.toLocaleString()}`}.` +
-    (kept ? ` Left as it is, because somebody else has changed it meanwhile: ${keysText(kept)}.` : '');
+  const text = `Imported: ${isComplete ? keysText(done.length) : `${done.length.toLocaleString()} of ${keysText(count)}`}.` +
+    (kept ? ` ${skippedText(kept)}` : '');
   if (done.length)
     offerUndo(text, done);
   else

@@ -21,7 +21,7 @@ const idOf = ({kind = '', key, isFolder}) => `${kind}${isFolder ? 'folder' : 'ke
 async function createKey(folder) {
   const name = h('input', {id: 'new-key', value: readable(folder), autocomplete: 'off', spellcheck: 'false'});
   const answer = await ask('New key', [h('label', {for: 'new-key'}, 'Name'), name,
-    h('p', {class: 'hint'}, 'A / puts the key into a folder, for example app/color.')],
+    h('p', {class: 'hint'}, 'Use slashes to group keys into folders, for example app/color.')],
   [{value: 'create', text: 'Continue', kind: 'primary'}]);
   if (answer && name.value)
     go('keys', keyOfText(name.value), {key: name.value.endsWith('/')});
@@ -71,7 +71,7 @@ export function openTree(place, address) {
   function makeRow({item}) {
     if (item.kind)
       return h('a', {role: 'treeitem', href: '#', tabindex: -1, class: 'more'},
-        item.kind === 'more' ? 'Show more' : 'Show earlier ones');
+        item.kind === 'more' ? 'Show more' : 'Show previous keys');
     const options = {at, key: !item.isFolder && item.key.endsWith('/')};
     const element = h('a', {role: 'treeitem', href: addressOf('keys', item.key, options), tabindex: -1},
       item.isFolder && h('span', {class: 'arrow', 'aria-hidden': 'true'}),

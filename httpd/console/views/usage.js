@@ -49,7 +49,7 @@ export function showOrders(place, folder, {at, order, since}) {
     if (field.value)
       chooseSince(new Date(field.value).getTime());
   };
-  const bar = h('div', {class: 'bar orders', role: 'group', 'aria-label': 'Order of the table'},
+  const bar = h('div', {class: 'bar orders', role: 'group', 'aria-label': 'Sort order'},
     button('By name', () => choose({}), !order && !isGrowth), button('By size', () => choose({order: 'size'}), Boolean(order) && !isGrowth),
     !at && button('By growth', () => chooseSince(Date.now() - PERIODS[0][1]), isGrowth),
     isGrowth && h('form', {class: 'bar', onsubmit}, h('span', {class: 'faint'}, 'since'), field, h('button', {}, 'Show'),
@@ -71,7 +71,7 @@ function tableOf(folder, {rows}, {at, order, since}) {
   const titles = since ? ['Growth', 'New keys', 'Size'] : ['Size', 'Keys'];
   return h('table', {class: 'shares'},
     h('thead', {}, h('tr', {}, h('th', {scope: 'col'}, 'Name'), titles.map(title => h('th', {scope: 'col', class: 'number'}, title)),
-      since && h('th', {scope: 'col'}, 'Most of the growth'))),
+      since && h('th', {scope: 'col'}, 'Main author'))),
     h('tbody', {}, rows.map((row, index) => {
       const {key, isFolder} = row, near = sorted.indexOf(names[index]);
       const link = h('a', {class: 'name', href: addressOf('keys', key, isFolder ? {at, order, since} : {at, key: key.endsWith('/')})});
@@ -85,9 +85,9 @@ function tableOf(folder, {rows}, {at, order, since}) {
 /** @param {Result} result
  * @param {string} [since] */
 function describe({total, time, oldest}, since) {
-  const begin = oldest ? 'the history of this node begins' : /^\d+$/.test(since ?? '') ? `revision ${since}` : since && timeText(since);
-  return `${size(total.bytes)} in ${keysText(total.keys)} at ${timeText(time)}` +
-    (since ? `: ${signed(total.bytes_grown, size)} and ${signed(total.keys_grown, keysText)} since ${begin}.` : '.');
+  const begin = oldest ? 'the start of this node’s history' : /^\d+$/.test(since ?? '') ? `revision ${since}` : since && timeText(since);
+  return `${size(total.bytes)} in ${keysText(total.keys)}, measured at ${timeText(time)}.` +
+    (since ? ` Growth since ${begin}: ${signed(total.bytes_grown, size)}, ${signed(total.keys_grown, keysText)}.` : '');
 }
 
 /** @param {HTMLElement} place

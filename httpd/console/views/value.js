@@ -80,7 +80,8 @@ export function openValue(place, {key, options}) {
       element.hidden = isNew;
     layOut.hidden = isReadOnly || !formats[draft.name].layOut;
     state.className = problem ? 'problem' : 'hint';
-    state.textContent = problem ? `✗ ${problem.text}` : isNew ? 'There is no such key.'
+    state.textContent = problem ? `✗ ${problem.text}`
+      : isNew ? `This key ${isReadOnly ? 'did not exist at that time' : 'does not exist'}.`
       : [plural(base.bytes.length, 'byte'), `revision ${base.revision}`, changed && 'not saved',
         base.lease && expiryText(base.lease)].filter(Boolean).join(', ');
   }
@@ -103,7 +104,7 @@ export function openValue(place, {key, options}) {
   function tidy() {
     const {bytes} = editor.take(), format = formats[draft.name], text = format.layOut(format.show(bytes));
     if (text === null)
-      notify(editor.problem()?.text ?? 'This value has an error.', {isError: true});
+      notify(editor.problem()?.text ?? 'This value has a syntax error.', {isError: true});
     else if (draft.parts.length === 1)
       editor.type(text);
     else
@@ -137,7 +138,7 @@ export function openValue(place, {key, options}) {
     draft.bytes = base.bytes;
     showState(editor.problem());
     fill(news);
-    offerUndo(`${readable(key)} is saved.`,
+    offerUndo(`Saved ${readable(key)}.`,
       [{key, bytes: base.bytes, written: base.revision, before: before.revision ? before : null}]);
   }
 
@@ -145,7 +146,7 @@ export function openValue(place, {key, options}) {
     const [chosen] = file.files;
     file.value = ''; // the same file can be chosen again
     if (chosen.size > UPLOAD_MAX) {
-      notify(`${chosen.name} has ${size(chosen.size)}. A value has at most ${size(UPLOAD_MAX)}.`, {isError: true});
+      notify(`${chosen.name} is too large (${size(chosen.size)}). A value can be at most ${size(UPLOAD_MAX)}.`, {isError: true});
       return;
     }
     const bytes = new Uint8Array(await chosen.arrayBuffer()), former = draft;
@@ -158,12 +159,13 @@ export function openValue(place, {key, options}) {
   async function changeTtl() {
     const before = base;
     const lease = await askForTtl(`When should ${readable(key)} expire?`,
-      before.lease ? `It ${expiryText(before.lease)}. With a new setting, it leaves this lease.` : 'It does not expire.');
+      before.lease ? `The key ${expiryText(before.lease)}. Changing the TTL detaches the key from its lease.`
+        : 'The key currently does not expire.');
     if (lease === undefined)
       return;
     const revision = await put(key, before.bytes, {revision: before.revision, lease}).catch(error => {
       if (error.status === 412)
-        error.message = 'The TTL is not set, because somebody else has changed the key meanwhile.';
+        error.message = 'The TTL was not set, because another client changed the key in the meantime.';
       throw error;
     });
     if (base === before)
@@ -194,7 +196,7 @@ export function openValue(place, {key, options}) {
   async function deleteKey() {
     const before = base;
     await remove(key, {revision: before.revision});
-    offerUndo(`${readable(key)} is deleted.`, [{key, bytes: null, before}]);
+    offerUndo(`Deleted ${readable(key)}.`, [{key, bytes: null, before}]);
     await look();
     keepFocus(choice);
   }
@@ -212,7 +214,7 @@ export function openValue(place, {key, options}) {
       return;
     }
     if (isChanged()) {
-      const text = `Somebody else has ${revision ? 'changed' : 'deleted'} this key.`;
+      const text = `Another client has ${revision ? 'changed' : 'deleted'} this key.`;
       if (!news.textContent.startsWith(text)) // a new button would lose the focus, or a click
         fill(news, h('p', {class: 'notice'}, h('span', {}, text), button('Compare', meet)));
       return;

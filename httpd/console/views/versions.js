@@ -22,14 +22,13 @@ export function openVersions(place, key) {
 
   function compare() {
     const [a, b] = [found[old], found[now]];
-    const title = a ? `From ${timeOf(a)} to ${timeOf(b)}` : b ? `The first known version, of ${timeOf(b)}` : 'There are none.';
+    const title = a ? `Changes from revision ${a.revision} to revision ${b.revision}`
+      : b ? `Oldest known version (revision ${b.revision})` : 'The history contains no versions of this key.';
     fill(difference, h('h2', {}, title), b && showDifference(a?.bytes, b.bytes));
   }
 
-  const timeOf = ({time, revision}) => time ? timeText(new Date(time)) : `revision ${revision}`;
-
   const radio = (name, label, index, isChecked, choose) => h('td', {}, h('input', {
-    type: 'radio', name, checked: isChecked, 'aria-label': `${label} the version of ${timeOf(found[index])}`,
+    type: 'radio', name, checked: isChecked, 'aria-label': `${label} revision ${found[index].revision}`,
     onchange: () => { choose(index); compare(); },
   }));
 
@@ -42,7 +41,8 @@ export function openVersions(place, key) {
     };
     return h('tr', {}, radio('old', 'From', index, index === old, chosen => { old = chosen; }),
       radio('now', 'To', index, index === now, chosen => { now = chosen; }),
-      h('td', {title: `revision ${revision}`}, timeOf(version), h('div', {class: 'faint'}, time && ago(new Date(time)))),
+      h('td', {}, revision),
+      h('td', {}, time ? [timeText(time), ' ', h('div', {class: 'faint'}, ago(new Date(time)))] : 'unknown'),
       h('td', {}, authorOf(version)),
       h('td', {class: deleted ? 'faint' : 'mono'}, textOf(version, found[index + 1] ?? found[index - 1])),
       h('td', {}, index === 0 ? 'current' : !deleted && h('button', {onclick: restoreIt}, 'Restore')));
@@ -70,6 +70,6 @@ export function openVersions(place, key) {
     }
   }
 
-  fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Time', 'Author', 'Value']), table), difference);
+  fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Revision', 'Time', 'Author', 'Value']), table), difference);
   return {close: follow({key}, refresh)};
 }

@@ -19,7 +19,7 @@ class ChangesTest(PageTest):
         self.browser.find(".lines .deleted", "was 2")
         self.assertEqual(len(self.lines()), 3)
         self.browser.click(".lines .deleted summary")
-        self.browser.click(".lines .deleted button", "Restore what was before")
+        self.browser.click(".lines .deleted button", "Restore the previous value")
         self.browser.click("dialog button.primary")
         self.browser.wait(lambda: self.node.get("feed/a") == "2", "the key is restored")
 
@@ -32,18 +32,18 @@ class ChangesTest(PageTest):
         self.node.put("seen", "1")
         self.browser.driver.execute_async_script("setTimeout(arguments[0], 1500)")
         self.assertEqual(len(self.lines()), 1)
-        self.browser.click("button", "Continue")
+        self.browser.click("button", "Resume")
         self.browser.find(".lines li", "pause/b")
 
     def test_feed_leaves_out_most_of_many_changes(self):
         self.open("#/changes/many/")
-        self.browser.find("main p", "There are no such changes")
+        self.browser.find("main p", "no matching changes")
         for start in range(0, 3000, 1000):
             puts = ",".join(f'{{"put":{{"key":"many/{number}","value":"{number}"}}}}'
                             for number in range(start, start + 1000))
             self.node.ask("POST", "/txn", f'{{"then":[{puts}]}}')
         self.browser.find(".lines li", "many/2999")
-        self.browser.find("main p", "The latest 200 of 3,000 changes.")
+        self.browser.find("main p", "Showing the latest 200 of 3,000 changes.")
         self.assertEqual(len(self.browser.all(".lines li")), 200)
 
 

@@ -18,6 +18,7 @@ from support.lib.testing import run_tests
 from page_test import BUILD, kill_daemon, leader_of, make_cluster
 
 PLOT = ".plot svg[aria-label='Requests per second']"
+ONE_MAY_FAIL = "Writes require 2 of the 3 nodes, so the cluster tolerates 1 failure."
 
 
 class ClusterTest(unittest.TestCase):
@@ -48,23 +49,23 @@ class ClusterTest(unittest.TestCase):
 
     def test_leader_fails_and_httpd_restarts(self):
         browser = self.browser
-        browser.find("main", f"{self.leader.name} leads. A write needs 2 of the 3 nodes, so one may fail.")
+        browser.find("main", f"{self.leader.name} is the leader. {ONE_MAY_FAIL}")
         for label in "Lag", "Uptime", "Raft address", "URL":
             browser.find(".node dt", label)
         sample = browser.wait(self.sample_with_writes, "the writes are in the plot")
 
         self.leader.stop()
         browser.find(".problems li", f"{self.leader.name} is unreachable")
-        browser.find("main", "2 can be reached: no other may fail.")
+        browser.find("main", "2 are reachable, so the cluster tolerates no further failure.")
         leader = leader_of(self.cluster)
         browser.find(f".node[aria-label={leader.name}] .role", "leader")
-        browser.find(".event text", f"{leader.name} leads")
+        browser.find(".event text", f"new leader: {leader.name}")
         browser.find("#state", "1 warning")
 
         kill_daemon(self.node, "httpd")
         self.node.wait_until_ready()
         browser.driver.refresh()
-        browser.find(".event text", f"{leader.name} leads")
+        browser.find(".event text", f"new leader: {leader.name}")
         self.find_sample(sample)
 
     def test_node_leaves_and_joins(self):
@@ -72,17 +73,17 @@ class ClusterTest(unittest.TestCase):
         self.other.stop()
         browser.find(".problems li", f"{self.other.name} is unreachable")
         browser.click(f"[aria-label='Remove: {self.leader.name}']")
-        browser.find("dialog .problem", "The quorum would be lost")
+        browser.find("dialog .problem", "would lose its quorum")
         browser.click("dialog button.danger")
         browser.find(".notice", f"{self.other.name} is down")
         browser.click(f"[aria-label='Remove: {self.other.name}']")
-        browser.find("dialog", "Afterwards: A write needs both nodes, so none may fail.")
+        browser.find("dialog", "After this change: Writes require both nodes, so the cluster tolerates no failure.")
         browser.click("dialog button.danger")
         browser.find(".notice", f"{self.other.name} was removed")
         browser.wait(lambda: len(browser.all(".node")) == 2, "two nodes are left")
 
         browser.click("button", "Add a node")
-        browser.find("dialog", "Afterwards: A write needs 2 of the 3 nodes, so one may fail.")
+        browser.find("dialog", f"After this change: {ONE_MAY_FAIL}")
         command = browser.find("#new-command pre").text
         name = re.search(r"--node-id (\S+)", command).group(1)
         command = re.sub(r"(-addr 127.0.0.1):\d+", lambda match: f"{match.group(1)}:{free_port()}", command)
@@ -90,7 +91,7 @@ class ClusterTest(unittest.TestCase):
             launcher = subprocess.Popen(["sh", "-c", f"exec {command}"], cwd=self.cluster.folder, stderr=log,
                                         env={**os.environ, "PATH": f"{os.path.abspath(BUILD)}:{os.environ['PATH']}"})
         try:
-            browser.find(".notice", f"{name} is a member. A write needs 2 of the 3 nodes, so one may fail.")
+            browser.find(".notice", f"{name} has joined the cluster. {ONE_MAY_FAIL}")
             browser.find("h1", "All 3 nodes are healthy")
             browser.click(f"[aria-label='Make leader: {name}']")
             browser.click("dialog button.primary")
@@ -105,6 +106,7 @@ class QuotaTest(unittest.TestCase):
         node, browser = self.enterContext(Node(BUILD, quota="1MiB")), self.enterContext(Browser())
         browser.open(f"{node.url}/#/cluster")
         browser.find("h1", "The node is healthy")
+        browser.find("main", "A single node tolerates no failure.")
         node.put("large", bytes(1 << 20))
         browser.find(".problems li", "n0: the quota is reached")
         browser.find(".node", "the quota is reached")

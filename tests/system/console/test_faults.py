@@ -28,9 +28,9 @@ class FaultsTest(EditorTest):
         self.browser.find("dialog[open] .difference")
         fault()
         self.type(Keys.ENTER)
-        self.browser.find(".notice", "is saved")
+        self.browser.find(".notice", "Saved")
         self.assertEqual(self.versions(key), ["old", "older"])
-        self.browser.wait(lambda: re.search("leads|led by", self.browser.find("#state").text), "a leader")
+        self.browser.wait(lambda: re.search(r"\(leader|follows", self.browser.find("#state").text), "a leader")
 
     def test_leader_is_killed(self):
         leader = leader_of(self.cluster)

@@ -86,7 +86,7 @@ class FolderTest(EditorTest):
         self.browser.find("h1", "to/")
         self.node.put("from/taken", "other")
         self.browser.click(".notice button", "Undo")
-        self.browser.find(".notice", "somebody else")
+        self.browser.find(".notice", "another client")
         self.assertEqual([self.node.get(key) for key in ("from/free", "from/taken", "to/free", "to/taken")],
                          ["from/free", "other", None, "from/taken"])
 
@@ -190,7 +190,7 @@ class FolderTest(EditorTest):
             (folder / f"upload-{name}").write_bytes(data)
             self.browser.all("input[type=file]")[0].send_keys(str(folder / f"upload-{name}"))
             self.browser.click("dialog .primary")
-            self.browser.find(".notice", f"{name} is saved")
+            self.browser.find(".notice", f"Saved file/{name}")
             self.assertEqual(self.node.get(f"file/{name}").encode(errors="surrogateescape"), data)
             self.assertIsNotNone(self.node.lease_of(f"file/{name}"))
             self.browser.click(".panel button", "Download")

@@ -14,12 +14,12 @@ from page_test import PageTest
 class FrameTest(PageTest):
     def test_page_opens_and_shows_the_state(self):
         self.open("")
-        self.browser.find("#state", "node1 leads")
+        self.browser.find("#state", "node1 (leader)")
         self.browser.find("#views a[aria-current]", "Keys")
         self.node.stop()
-        self.browser.find("#state", "does not answer")
+        self.browser.find("#state", "is not responding")
         self.node.start()
-        self.browser.find("#state", "node1 leads")
+        self.browser.find("#state", "node1 (leader)")
 
     def test_skip_link_leads_to_the_content_of_the_same_view(self):
         self.open("#/locks")
@@ -42,7 +42,7 @@ class FrameTest(PageTest):
         self.browser.click("#token")
         self.browser.find("#token-text").send_keys(json.loads(answer.stdout)["token"])
         self.browser.click("dialog button.primary")
-        self.browser.find("#state", "node1 leads")
+        self.browser.find("#state", "node1 (leader)")
         self.assertNotIn("conure_", self.browser.driver.current_url)
 
 

@@ -50,15 +50,15 @@ class HistoryTest(EditorTest):
         self.node.put("config/created", "new")
         self.node.ask("DELETE", "/kv?key=config/deleted")
         self.open(f"#/keys/config/?at={moment}")
-        self.browser.find(".moment", "You see the past")
+        self.browser.find(".moment", "Showing keys as of")
         self.browser.find("main", "1 key deleted, 1 key changed, 1 key created")
         self.browser.click("button", "Restore this folder")
         for text in ("1 key will be restored", "1 key will be overwritten", "1 key will be deleted"):
             self.browser.find("dialog li", text)
-        self.assertRegex(self.browser.find("dialog p").text, r"goes back to revision \d+: the state at .*\d:\d\d")
+        self.assertRegex(self.browser.find("dialog p").text, r"restored to revision \d+, as they were at .*\d:\d\d")
         self.node.put("config/changed", "newer")  # somebody else does not wait
         self.browser.click("dialog button.primary")
-        self.browser.find(".notice", "has changed it meanwhile: 1 key")
+        self.browser.find(".notice", "Skipped 1 key that another client changed")
         self.assertEqual(self.node.get("config/changed"), "newer")
         self.assertEqual(self.node.get("config/deleted"), "old")
         self.assertIsNone(self.node.get("config/created"))
@@ -105,6 +105,16 @@ class HistoryTest(EditorTest):
         self.browser.all(".versions button")[1].click()
         self.wait_for_value("color", "red\n")
 
+    def test_versions_show_their_revisions(self):
+        first, second = (self.node.put("shape", value) for value in ("round", "square"))
+        self.open("#/keys/shape")
+        self.browser.click("summary", "Earlier versions")
+        self.browser.find(".versions tbody tr", "round")
+        self.assertEqual(self.browser.all(".versions th")[2].text, "Revision")
+        cells = self.browser.all(".versions td:nth-child(3)")
+        self.assertEqual([cell.text for cell in cells], [str(second), str(first)])
+        self.browser.find("h2", f"from revision {first} to revision {second}")
+
 
 class SmallHistoryTest(EditorTest):
     flags = ("--history=1MiB",)
@@ -113,15 +123,15 @@ class SmallHistoryTest(EditorTest):
         at = self.node.put("large/small", "v")
         for name in "ab":
             self.node.put(f"large/{name}", "line\n" * 200_000)
-        for address, button, text in (("", "Delete this folder", "This probably cannot be undone"),
-                                      (f"a?at={at}", "Delete this key again", "This possibly cannot be undone"),
-                                      (f"?at={at}", "Restore this folder", "This probably cannot be undone")):
+        for address, button, text in (("", "Delete this folder", "will probably not be able to undo"),
+                                      (f"a?at={at}", "Delete this key", "may not be able to undo"),
+                                      (f"?at={at}", "Restore this folder", "will probably not be able to undo")):
             self.browser.open("about:blank")
             self.open(f"#/keys/large/{address}")
             self.browser.click("button", button)
             self.browser.find("dialog .problem", text)
             self.assertTrue(self.node.get("large/a"))
-        self.browser.find("dialog p", f"goes back to revision {at}: the state until")
+        self.browser.find("dialog p", f"restored to revision {at}, as they were until")
         self.assertEqual(self.focused().text, "Cancel")
         self.browser.click("dialog button.danger", "Restore anyway")
         self.wait_for_value("large/a", None)
@@ -135,7 +145,7 @@ class SmallHistoryTest(EditorTest):
         self.browser.wait(lambda: len(self.browser.all("main td button")) >= 4)
         self.browser.all("main td button")[3].click()
         self.browser.find("dialog p", "Deleted by anonymous (1 key)")
-        self.browser.find("dialog p", "deleted again later: 1 key, such as db/password by anonymous")
+        self.browser.find("dialog p", "1 key was later recreated and deleted again, including db/password (deleted by")
 
 
 if __name__ == "__main__":

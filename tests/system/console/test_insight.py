@@ -151,7 +151,7 @@ class InsightTest(PageTest):
         self.put_all({f"busy/pods/{number}": "x" for number in range(200)}, self.admin)
         self.open_with(self.admin, "#/cluster")
         self.browser.find(".store", "Free pages")
-        self.browser.find(".store", "Undo reaches back to")
+        self.browser.find(".store", "You can undo changes made since")
 
         def is_first():
             self.node.ask("GET", "/kv?prefix=busy/pods/", token=self.job)

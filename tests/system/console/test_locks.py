@@ -47,7 +47,7 @@ class LocksTest(PageTest):
         before = time_left.text
         self.browser.wait(lambda: time_left.text != before, "the time counts down")
         row.find_element("css selector", "button").click()
-        self.browser.find("dialog", "The next in the queue is web-2")
+        self.browser.find("dialog", "The next client in the queue, web-2,")
         self.assertEqual(self.owner("backup"), "web-1")
         self.browser.click("dialog .danger")
         self.browser.wait(lambda: self.owner("backup") == "web-2", "the next client has the lock")
@@ -94,7 +94,7 @@ class LocksTest(PageTest):
         self.open(f"#/leases/{leases[0]}")
         self.row(str(leases[0]))
         self.assertEqual(len(self.browser.all("main tbody tr")), 100)
-        self.browser.click("main a", "Next leases")
+        self.browser.click("main a", "Next page")
         self.row(str(leases[100]))
         self.assertEqual(len(self.browser.all("main tbody tr")), 1)
 

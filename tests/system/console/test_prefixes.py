@@ -39,10 +39,10 @@ class PrefixesTest(EditorTest):
         self.browser.find("[role=treeitem]", "c/")
         self.assertEqual((self.names(1), self.names(2)), (["team/", "web1", "web2/"], ["a/", "c/"]))
         self.browser.find("input[type=search]").send_keys("needle")
-        self.browser.find("[role=status]", "Found: 6")
+        self.browser.find("[role=status]", "Matches: 6")
 
         self.browser.click("a", "Restore deleted keys")
-        self.browser.find("[role=status]", "No such key was deleted")
+        self.browser.find("[role=status]", "no matching deletions")
         keys = "team/a/gone", "team/b/secret", "team/c/gone"
         deletes = [{"delete": {"key": key}} for key in keys]
         self.node.ask("POST", "/txn", json.dumps({"then": deletes}), token=self.admin)

@@ -62,7 +62,7 @@ class ProxyTest(EditorTest):
         for host, path in ("localhost", "/"), ("known.test", "/tools/db"), ("localhost", "/stripped"):
             with self.subTest(host + path):
                 self.delete_through(host, path)
-                self.browser.find(".notice", "color is deleted")
+                self.browser.find(".notice", "Deleted color")
                 self.assertIsNone(self.node.get("color"))
                 self.assertEqual(self.browser.driver.execute_script("return location.pathname"), path.rstrip("/") + "/")
                 self.assertEqual(self.browser.driver.execute_script(

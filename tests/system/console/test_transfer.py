@@ -60,7 +60,7 @@ class TransferTest(EditorTest):
         self.node.ask("DELETE", "/kv?key=exported/a")
         self.node.ask("PUT", "/kv?key=exported/c%23%2C%252F%3F&ttl=1h", "changed")
         self.choose("exported/", path)
-        for text in ("1 key will be created", "1 key will be overwritten", "4 keys will be left alone"):
+        for text in ("1 key will be created", "1 key will be overwritten", "4 keys will be skipped"):
             self.browser.find("dialog", text)
         self.assertIsNone(self.node.get("exported/a"))
         self.browser.click("dialog .primary", "Import 2 keys")
@@ -96,7 +96,7 @@ class TransferTest(EditorTest):
         self.browser.find(".notice.error", "Line 2: the value is missing")
         part = '{"key":"part/a","value":"1"}\n{"count":1,"more":true,"next":"part/a"}\n'
         self.choose("", self.write("part.json", part))
-        self.browser.find("dialog .problem", "only a part of a list: the keys after part/a are missing")
+        self.browser.find("dialog .problem", "only part of a list: the keys after part/a are missing")
         self.assertIsNone(self.node.get("part/a"))
 
     def test_many_keys_are_written_and_an_interruption_is_continued(self):
@@ -117,7 +117,7 @@ class TransferTest(EditorTest):
         self.browser.find("dialog .problem", "the disk is full")
         self.browser.driver.execute_script("repair()")
         self.browser.click("dialog .primary", "Continue")
-        self.browser.find(".notice", "somebody else has changed it meanwhile: 1 key")
+        self.browser.find(".notice", "Skipped 1 key that another client changed")
         self.assertEqual(self.node.get("many/7"), "of somebody else")
         self.assertIn(f'"count":{count}', self.node.ask("GET", "/kv?prefix=many/&count_only=true"))
         self.browser.click(".notice button", "Undo")
