@@ -78,8 +78,8 @@ async function fetchOnce(method, path, {query = {}, headers = {}, body, signal})
 
 /** Sends a request, and returns the response. Asks for a token if one is needed. */
 export async function send(method, path, options = {}) {
-  const response = await fetchOnce(method, path, options);
-  if (response.status === 401 && await access.request())
+  const {token} = access, response = await fetchOnce(method, path, options);
+  if (response.status === 401 && (access.token !== token || await access.request())) // the tab may have a new token by now
     return send(method, path, options);
   if (!response.ok)
     throw await problemOf(response);

@@ -8,6 +8,18 @@ from urllib.parse import quote
 from support.lib.testing import run_tests
 from page_test import PageTest, make_cluster
 
+# A poll without a token reaches the node only after the tab has its first token.
+LATE_POLL = """
+    const real = fetch;
+    window.fetch = async (target, options) => {
+      if (target.startsWith('./nodes')) {
+        window.poll = options.headers.Authorization ? 'with token' : 'held';
+        while (!sessionStorage.getItem('token'))
+          await new Promise(resolve => setTimeout(resolve, 50));
+      }
+      return real(target, options);
+    };"""
+
 
 class TokensTest(PageTest):
     def status(self, target, token=None):
@@ -26,6 +38,17 @@ class TokensTest(PageTest):
             self.browser.driver.execute_script("sessionStorage.setItem('token', arguments[0])", token)
             self.open("#/keys", node)
             self.browser.find("form input[aria-label=Folder]")
+            self.browser.open("about:blank")
+
+    def test_first_token_is_not_asked_for_because_of_an_earlier_request(self):
+        with make_cluster(1) as cluster:
+            script = self.browser.driver.execute_script
+            self.open("#/tokens", cluster.nodes[0])
+            script(LATE_POLL)
+            self.browser.wait(lambda: script("return window.poll") == "held", "a poll")
+            self.browser.click("button", "Create the token")
+            self.browser.wait(lambda: script("return poll") == "with token" or self.browser.all("dialog"), "its end")
+            self.assertEqual([dialog.text for dialog in self.browser.all("dialog")], [])
             self.browser.open("about:blank")
 
     def test_tokens_from_the_first_to_the_last(self):
