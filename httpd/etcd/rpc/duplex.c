@@ -369,6 +369,7 @@ void duplex_answer(struct duplex *duplex)
         error = send_away_check(request, NULL);
     if (error)
         duplex_end(duplex, error);
+    check_leader(duplex); /* before a message is read */
     request->waits_long = true;
     request->on_body = on_body;
     request_answer(request, HTTP_OK,

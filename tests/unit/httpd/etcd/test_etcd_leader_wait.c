@@ -19,6 +19,7 @@
     "Content-Length: 2\r\n\r\n{}"
 #define KEY "\0\0\0\0\3\n\1k"
 #define SERIALIZABLE_KEY "\0\0\0\0\5\n\1k\x38\1"
+#define CREATE_WATCH "\0\0\0\0\5\n\3\n\1k"
 #define LEASE "\0\0\0\0\2\10\32"
 #define NO_LEADER "etcdserver: no leader"
 #define STEP_MS 100u
@@ -341,6 +342,27 @@ START_TEST(test_clients_that_require_a_leader_do_not_wait)
 }
 END_TEST
 
+static void forbid_watches(struct fixture *unused, struct bus_request *request)
+{
+    (void)unused;
+    ck_assert_uint_ne(request->type, PROTO_WATCH);
+}
+
+/* If storaged were asked for the watch's revision, the client could get "created" before the error. */
+START_TEST(test_a_new_stream_that_requires_a_leader_gets_only_the_error)
+{
+    begin(OTHERS_NONE);
+    pass(3 * fixture.config.election_timeout_ms + STEP_MS);
+    fixture.on_storaged = forbid_watches;
+    send_grpc(WATCH, CREATE_WATCH, "hasleader: true\n");
+    HTTP2_WAIT_FOR(&client, call.has_ended);
+    ck_assert(has_ended_with("grpc-message: " NO_LEADER));
+    ck_assert_uint_eq(call.answer.length, 0);
+    pass(STEP_MS);
+    end();
+}
+END_TEST
+
 /* Kubernetes lists all objects again if its watches end with this error. */
 START_TEST(test_the_restart_of_raftd_does_not_count_as_time_without_a_leader)
 {
@@ -488,6 +510,7 @@ UNIT_MAIN("etcd_leader_wait", test_calls_are_served_when_a_leader_appears_in_tim
           test_a_lock_that_has_begun_again_waits_without_a_limit,
           test_a_call_that_has_left_is_not_served_later,
           test_clients_that_require_a_leader_do_not_wait,
+          test_a_new_stream_that_requires_a_leader_gets_only_the_error,
           test_the_restart_of_raftd_does_not_count_as_time_without_a_leader,
           test_waiting_calls_are_sent_away_except_those_of_a_proxy,
           test_a_client_that_returns_gets_its_connection_with_the_leader_or_after_the_time_limit,
