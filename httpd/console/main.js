@@ -4,12 +4,12 @@
  * {show(address), close()}: the address has changed, but the view stays; another view follows. */
 
 import {addressOf, parseAddress} from './core/address.js';
-import {access, getJson, Problem} from './core/api.js';
+import {access, Problem} from './core/api.js';
 import {ask, notify, showProblem} from './core/dialog.js';
 import {fill, h, markOf} from './core/dom.js';
 import {every} from './core/live.js';
 import {plural} from './core/units.js';
-import {isMember, problemsOf} from './views/health.js';
+import {fetchCluster, isMember, problemsOf} from './views/health.js';
 
 const views = {
   keys: {title: 'Keys', load: () => import('./views/keys.js')},
@@ -65,7 +65,7 @@ function describe(cluster) {
 async function showState() {
   let mark, text;
   try {
-    [mark, text] = describe(await getJson('/nodes'));
+    [mark, text] = describe(await fetchCluster());
   } catch (error) {
     if (!(error instanceof Problem))
       throw error;

@@ -5,7 +5,7 @@ import {getJson} from '../core/api.js';
 import {fill, h, markOf} from '../core/dom.js';
 import {every} from '../core/live.js';
 import {timeText} from '../core/time.js';
-import {describeMajority, isMember, majorityOf, problemsOf, votersOf} from './health.js';
+import {describeMajority, fetchCluster, isMember, majorityOf, problemsOf, votersOf} from './health.js';
 import {openLoad} from './load.js';
 import {addNode} from './members.js';
 import {makeCard} from './node.js';
@@ -65,8 +65,11 @@ export function open(place, address) {
 
   function show() {
     const problems = problemsOf(cluster), text = titleOf(cluster, problems);
+    const mark = markOf(problems[0]?.kind ?? 'good');
     if (title.textContent !== text) // a screen reader says it
-      fill(title, markOf(problems[0]?.kind ?? 'good'), text);
+      fill(title, mark, text);
+    else
+      title.firstChild.className = mark.className;
     fill(summary, describe(cluster, problems));
     showNodes();
     plots ??= openPlots(history);
@@ -75,7 +78,7 @@ export function open(place, address) {
 
   async function update() {
     try {
-      cluster = join(cluster, await getJson('/nodes', {since: cluster?.time_ms ?? 0}));
+      cluster = join(cluster, await fetchCluster({since: cluster?.time_ms ?? 0}));
       age.textContent = '';
     } catch (error) {
       age.textContent = error.message + (cluster ? ` This page was last updated at ${timeText(cluster.time_ms)}.` : '');

@@ -1,10 +1,20 @@
 /* What people must know about the nodes, in words. `cluster` is an answer of GET /nodes. */
 
+import {getJson} from '../core/api.js';
 import {timeText} from '../core/time.js';
 import {duration, plural, size} from '../core/units.js';
 
 /* The same limits as in the alerts (deploy/monitoring/alerts.yml). */
 const DISK_FREE_BYTES = 2 * 1024 ** 3, DISK_FREE_PART = 0.1, RESTARTS = 2;
+
+/** The answer of GET /nodes. A removed node may never receive the new membership, and then still lists itself. */
+export async function fetchCluster(parameters) {
+  const cluster = await getJson('/nodes', parameters);
+  const status = cluster.leader_id ? null : await getJson('/status').catch(() => null);
+  if (status?.membership === 'removed')
+    cluster.members = cluster.members.filter(member => member.id !== cluster.node_id);
+  return cluster;
+}
 
 /* ---- the majority ---- */
 

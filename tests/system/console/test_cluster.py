@@ -101,6 +101,22 @@ class ClusterTest(unittest.TestCase):
             launcher.wait()
 
 
+class RemovalTest(unittest.TestCase):
+    def test_removed_node_says_so(self):
+        """The heading's mark must change, although the number of problems does not."""
+        cluster, browser = self.enterContext(make_cluster(2)), self.enterContext(Browser())
+        leader = leader_of(cluster)
+        [follower] = [node for node in cluster.nodes if node is not leader]
+        browser.open(f"{follower.url}/#/cluster")
+        browser.find(".problems li", "Add a node to make the number odd")
+        browser.find("h1:has(.mark.warn)", "1 problem needs attention")
+        leader.shell("remove", follower.name)
+        browser.find(".problems li", "is not a member of the cluster")
+        browser.find("h1:has(.mark.bad)", "1 problem needs attention")
+        browser.find("#state", f"{follower.name} is not a member")
+        self.assertEqual(browser.errors(), [])
+
+
 class QuotaTest(unittest.TestCase):
     def test_cluster_at_its_quota_is_not_called_healthy(self):
         node, browser = self.enterContext(Node(BUILD, quota="1MiB")), self.enterContext(Browser())
