@@ -151,6 +151,20 @@ class Restore(Case):
         self.expect_yield(restored, code)
         returning.wait_until("the old data", lambda: returning.admin_get("/kv/live") == "yes")
 
+    def test_one_member_keeps_its_old_data(self) -> None:
+        a, b, forgotten = nodes = self.form(3)
+        stop_all(nodes)
+        wipe(a, b)
+        self.succeeds(launch(a, "restore", self.backup))
+        a.start()
+        forgotten.spawn()
+        a.wait_until("it has seen the old data", lambda: "event=seeds_wrong" in a.output())
+        b.spawn()
+        b.wait_until("its advice", lambda: "move its data aside" in b.status().get("unavailable_reason", ""))
+        wipe(forgotten)
+        self.heal(forgotten)
+        self.assertEqual(b.shell("get", "saved"), "yes")
+
     def test_on_every_member(self) -> None:
         nodes = self.nodes(3)
         for node in nodes:
