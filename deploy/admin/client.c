@@ -23,7 +23,9 @@ static const struct config_flag flags[] = {
 const struct config_program client_program = {
     .name = "conure-launch",
     .purpose = "Sends a command to the launcher of a running node; conure-launch --help explains "
-               "each.\nDAEMON is " KINDS_NAMES ".",
+               "each.\nDAEMON is " KINDS_NAMES ".\n"
+               "Settings that you give here only select the node. To change a setting, edit the\n"
+               "file with which the node was started, and use reload.",
     .operands = "status [--json] | start DAEMON | stop DAEMON | restart DAEMON | reload",
     .flags = flags,
     .has_late_flags = true,
