@@ -67,7 +67,7 @@ NIGHTLY = {
     "sanitizers": Part("heavy", "integration", packages=SYSTEM, build="build-sanitize"),
     "scripts": Part("scripts", packages=SYSTEM, setup="nightly"),
     "programs": Part("programs", packages=f"{SYSTEM} go", setup="nightly"),
-    "packages": Part("packages", packages=f"{SYSTEM} debootstrap nspawn", setup="nightly"),
+    "packages": Part("packages", packages=f"{SYSTEM} balancers debootstrap nspawn", setup="nightly"),
     "kernels": Part("kernels", packages="git ccache debootstrap kernels", setup="nightly"),
 }
 PARTS = ALL | QUICK | NIGHTLY
