@@ -7,11 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* While all others work, a node whose entries are lost must let another node win. */
+/* While all others work, a node whose entries are lost must let the others campaign first. After a
+ * term without a leader, they have done so and split their votes, and then any node may win. */
 static void check_futile_elections(struct cluster *cluster, const struct node *elected)
 {
-    cluster->futile_elections =
-        cluster->is_healed && elected->loses_large_messages ? cluster->futile_elections + 1 : 0;
+    uint32_t last = cluster->leaders_count - 1;
+    bool follows_split_vote =
+        last && cluster->leaders[last].term > cluster->leaders[last - 1].term + 1;
+    if (!cluster->is_healed || !elected->loses_large_messages)
+        cluster->futile_elections = 0;
+    else if (!follows_split_vote)
+        cluster->futile_elections++;
     if (cluster->futile_elections > FUTILE_ELECTIONS_MAX)
         cluster_violate(cluster, "node %llu is elected repeatedly, although its entries are lost",
                         (unsigned long long)elected->number);
