@@ -52,8 +52,12 @@ void store_read_disk_space(struct store *store)
         (space_bytes + unused_bytes) / LIMIT_UNCOMPACTED_DISK_SHARE;
 }
 
+/* A record can be invalid although its page is intact. */
 static int explain(const struct store *store, int code, struct error *error)
 {
+    if (code && !store_damage(store)[0])
+        return error_set(error, code, "%s is damaged: it contains an invalid record",
+                         pager_path(store->pager));
     return code ? error_set(error, code, "%s", store_damage(store)) : 0;
 }
 

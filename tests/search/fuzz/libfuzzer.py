@@ -56,7 +56,8 @@ def main() -> None:
     seed = os.environ.get("CONURE_SEED") or random.randrange(1, 1 << 31)
     print(f"CONURE_SEED={seed}; to repeat a failure: {program} FILE", flush=True)
     os.execv(program, [str(program), f"-seed={seed}", "-max_total_time=60", "-max_len=2000", "-len_control=0",
-                       "-timeout=120", f"-artifact_prefix={program}-", *sys.argv[2:], str(corpus)])
+                       "-timeout=120", "-error_exitcode=1",  # meson takes the default, 77, for a skip
+                       f"-artifact_prefix={program}-", *sys.argv[2:], str(corpus)])
 
 
 if __name__ == "__main__":

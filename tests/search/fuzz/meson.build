@@ -21,7 +21,7 @@ fuzz_targets = [
     ['-Wl,--wrap=clock_monotonic_ms,--wrap=clock_monotonic_us,--wrap=datadir_lock_directory,--wrap=file_free_bytes,--wrap=loop_stop,--wrap=_exit,--wrap=getrandom,--wrap=logger_event'],
     '600', files('found/session-replaces-two-configurations')],
   ['file', storaged_dep, ['../crash/mapping.c'], [fuzz_unsealed_lib], ['-Wl,--wrap=mmap64,--wrap=munmap'], '3000',
-    files('found/file-fallback-to-fewer-pages')],
+    files('found/file-fallback-to-fewer-pages', 'found/file-invalid-history-block')],
 ]
 foreach target : fuzz_targets
   fuzz_sources = ['fuzz_' + target[0] + '.c'] + target[2]
