@@ -24,8 +24,8 @@ static void expect(const char *what, const uint8_t *bytes, size_t length, const 
 
 START_TEST(test_files_of_the_log_never_change)
 {
-    struct segment_header header = {
-        .first_index = 1, .previous_term = 2, .cluster_id = "0123456789abcdef", .salt = 3};
+    struct segment_header header = {.first_index = 1, .previous_term = 2, .salt = 3};
+    memcpy(header.cluster_id, "0123456789abcdef", sizeof(header.cluster_id));
     struct record record = {.kind = ENTRY_COMMAND,
                             .index = 4,
                             .term = 5,
@@ -95,12 +95,13 @@ START_TEST(test_files_hard_state_never_changes)
     static struct hard_state loaded; /* large */
     struct error error = {""};
     struct hard_state state = {
-        .identity = {.cluster_id = "0123456789abcdef", .number = 7, .node_id = "n1"},
+        .identity = {.number = 7, .node_id = "n1"},
         .raft = {.term = 9, .vote = 8},
         .compacted_index = 10,
         .compacted_term = 6,
         .membership = members(5),
     };
+    memcpy(state.identity.cluster_id, "0123456789abcdef", sizeof(state.identity.cluster_id));
     ck_assert_ptr_nonnull(mkdtemp(folder));
     ck_assert_int_eq(chdir(folder), 0);
     ck_assert_int_eq(mkdir("raft", 0700), 0);
@@ -109,11 +110,9 @@ START_TEST(test_files_hard_state_never_changes)
                 "0000006e31090000000000000008000000000000000a00000000000000060000000000000005000000"
                 "000000004200000002000000070000000000000001020000006e3103000000613a310a000000687474"
                 "703a2f2f613a32080000000000000000020000006e3203000000623a310000000000");
-    state.install = (struct install){.is_pending = true,
-                                     .cluster_id = "fedcba9876543210",
-                                     .index = 11,
-                                     .term = 12,
-                                     .membership = members(11)};
+    state.install =
+        (struct install){.is_pending = true, .index = 11, .term = 12, .membership = members(11)};
+    memcpy(state.install.cluster_id, "fedcba9876543210", sizeof(state.install.cluster_id));
     expect_hard_state(
         &state,
         "434f4e52484152440200000064723cbe303132333435363738396162636465660700000000000000020000006e"

@@ -11,7 +11,7 @@
 #define OPERATIONS 8u
 #define FRONT 99u
 
-static const uint8_t names[KEYS + 1] = "abcdefghijklm";
+static const uint8_t names[] = "abcdefghijklm";
 static struct caller caller;
 static struct store *store;
 static struct eval_readers readers;
