@@ -2,9 +2,14 @@ project('conuredb', 'c',
   version: '0.10.0',
   license: 'MIT',
   meson_version: '>=0.56',
-  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  # gnu2x is C23, under the only name that Debian 12's meson and GCC know.
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
+# The project targets GCC 16. But a bare Debian 12 must be able to build the packages and to run the tests, and has only GCC 12.
 cc = meson.get_compiler('c')
+if cc.get_id() == 'gcc' and cc.version().version_compare('<12')
+  error('GCC @0@ is too old: use GCC 16, or the GCC of Debian 12 or 13'.format(cc.version()))
+endif
 
 # Every daemon is a static library. An include names the folder of the header, as in "proto/reads/read.h"; tests/support/tidy/includes.py
 # checks which folder may include which.

@@ -26,8 +26,8 @@ sh "$here/deploy/archive/sysroot.sh" "$architecture" "$sysroot" libc6-dev libc-b
 # ---- the programs ----
 
 compile() {
-    "$triplet-gcc" --sysroot="$sysroot" -O2 -Wall -Wextra -Wshadow -Wconversion -Werror -D_GNU_SOURCE -D_FORTIFY_SOURCE=2 \
-        -fstack-protector-strong -iquote "$here" "$@"
+    "$triplet-gcc" --sysroot="$sysroot" -std=gnu2x -O2 -Wall -Wextra -Wshadow -Wconversion -Werror -D_GNU_SOURCE \
+        -D_FORTIFY_SOURCE=2 -fstack-protector-strong -iquote "$here" "$@"
 }
 compile -static-pie -s -o "$work/start" "$here/deploy/archive/start.c"
 compile -c -o "$work/bundled.o" "$here/deploy/archive/bundled.c"

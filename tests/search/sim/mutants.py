@@ -436,7 +436,7 @@ def compile_all(sources, roots, folder, flags=()):
     for source in sources:
         name = os.path.join(*source.split(os.sep)[-2:])
         objects[name] = os.path.join(folder, name.replace(os.sep, "-") + ".o")
-        done = run(["cc", "-std=gnu11", "-O1", "-w", "-D_GNU_SOURCE", *(f"-iquote{root}" for root in roots),
+        done = run(["cc", "-std=gnu2x", "-O1", "-w", "-D_GNU_SOURCE", *(f"-iquote{root}" for root in roots),
                     *flags, "-c", "-o", objects[name], source])
         if done.returncode:
             raise RuntimeError("does not build:\n" + done.stdout)
