@@ -138,7 +138,7 @@ static inline int append(uint64_t from, uint64_t term, uint64_t index, uint64_t 
                                    .count = count};
     struct buffer body = {0};
     struct message_list list;
-    char command[32];
+    char command[64];
     peer_entries_begin(&body, &message);
     for (uint32_t i = 0; i < count; i++) {
         snprintf(command, sizeof(command), "%llu of term %llu", (unsigned long long)(index + 1 + i),
@@ -159,7 +159,7 @@ static inline int append(uint64_t from, uint64_t term, uint64_t index, uint64_t 
 static inline bool check_record(void *context, const struct record *record)
 {
     uint64_t *index = context;
-    char command[32];
+    char command[64];
     snprintf(command, sizeof(command), "%llu of term %llu", (unsigned long long)*index,
              (unsigned long long)record->term);
     ck_assert_uint_eq(record->index, (*index)++);
