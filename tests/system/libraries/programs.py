@@ -481,12 +481,18 @@ class TypeScript(Program):
         self.assertIsNone(self.db.get(self.key))
 
     @worked_in("0.8", "0.9")
-    def test_proxy_of_debians_undici(self):
+    def test_global_proxy(self):
+        """Node.js 26 ignores the dispatcher of Debian's undici, but can set a proxy itself. runtimes.py tries more."""
         proxy = self.enterContext(Tunnel(self.node.url))
         self.program("""
+            import http from 'node:http';
             import {createRequire} from 'node:module';
-            const {ProxyAgent, setGlobalDispatcher} = createRequire(import.meta.url)('undici');
-            setGlobalDispatcher(new ProxyAgent(process.env.PROXY));
+            if (http.setGlobalProxyFromEnv) {
+                http.setGlobalProxyFromEnv({https_proxy: process.env.PROXY});
+            } else {
+                const {ProxyAgent, setGlobalDispatcher} = createRequire(import.meta.url)('undici');
+                setGlobalDispatcher(new ProxyAgent(process.env.PROXY));
+            }
             await db.lock(key, () => db.put(key, '1'));
             assert.equal((await db.cache(key)).get(key), '1');
             db.close();""", CONURE_SERVERS=self.nowhere, PROXY=f"http://{proxy.address}", NODE_PATH="/usr/share/nodejs")
