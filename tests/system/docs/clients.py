@@ -293,7 +293,7 @@ def python(build, folder):
 
 def install_from_npm(build, *packages):
     """Returns the folder node_modules."""
-    install.provide(build, [install.conda("nodejs=22", "node")])  # Debian 12 has version 18
+    install.provide(build, [install.conda("nodejs=26", "node")])  # Debian 12 has version 18
     if subprocess.run(["node", "-e", "process.exit(+!process.features.typescript)"]).returncode:
         install.skip("Node.js is older than version 22.18")
     install.provide(build, [install.npm(*packages)])
@@ -302,16 +302,16 @@ def install_from_npm(build, *packages):
 
 def typescript(build, folder):
     """Only the type check needs packages."""
-    modules = install_from_npm(build, "typescript@5.9.3", "@types/node@20.19.0")
+    modules = install_from_npm(build, "typescript@7.1.2", "@types/node@26.6.13")
     subprocess.run([modules / ".bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--allowImportingTsExtensions",
                     "--target", "es2022", "--module", "preserve", "--typeRoots", modules / "@types",
-                    *EXAMPLES.glob("*.ts")], check=True)
+                    "--types", "node", *EXAMPLES.glob("*.ts")], check=True)
     run(build, folder, lambda name: ["node", EXAMPLES / f"{name}.ts"], streamed_fetch)
 
 
 def openapi(build, folder):
     """The strict rules are the default ones, with warnings as errors."""
-    redocly = install_from_npm(build, "@redocly/cli@2.83.0") / ".bin/redocly"
+    redocly = install_from_npm(build, "@redocly/cli@2.101.1") / ".bin/redocly"
     subprocess.run([redocly, "lint", "--extends=recommended-strict", OPENAPI], cwd=folder, check=True,
                    env=os.environ | {"REDOCLY_TELEMETRY": "off", "REDOCLY_SUPPRESS_UPDATE_NOTICE": "true"})
 

@@ -116,7 +116,8 @@ def typescript(home):
             sh(f"{clean}; node --version; {command}", home, HOME=str(home), **own)
             follow_tutorial(home, "connect.ts", "const token = process.env.TOKEN;\n" + block("ts"))
     sh("sed s,./conuredb.ts,conuredb, conuredb/deploy/docs/examples/service.ts > service.ts; "
-       "npm install typescript@5.9.3 @types/node@22; npx tsc --noEmit --strict --module nodenext service.ts", home)
+       "npm install typescript@7.1.2 @types/node@26; "
+       "npx tsc --noEmit --strict --module nodenext --types node service.ts", home)
 
 
 if __name__ == "__main__":

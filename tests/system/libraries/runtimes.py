@@ -28,10 +28,11 @@ from system.libraries.tunnel import Tunnel
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENTS = HERE.parents[2] / "deploy/clients"
 BUILD = os.path.abspath(sys.argv[1])
+# Programs for earlier releases use this TypeScript and these types. installed.py has the latest versions.
 TOOLS = "jest@30.5.2", "undici@8.14.1", "typescript@5.9.3", "@types/node@20.19.0"
 UNDICIS = {"6.29.2": range(18, 26), "7.30.5": range(20, 99), "8.14.1": range(22, 99)}  # and the fitting Node.js
 OLDEST, NEWEST = "nodejs=20", "nodejs"
-DEBIAN = shutil.which("node")  # before the others get into the PATH
+SYSTEM = shutil.which("node")  # before the others get into the PATH
 STRICT = "--noEmit --strict --noUncheckedIndexedAccess --exactOptionalPropertyTypes --target es2022".split()
 IMPORT = "import * as conuredb from 'conuredb';\nimport program from './program.cjs';\nawait program(conuredb);\n"
 REQUIRE = "require('./program.cjs')(require('conuredb'))"
@@ -146,7 +147,7 @@ class Runtimes(unittest.TestCase):
 
     def test_proxies_of_each_undici(self):
         """The client's address for the node is wrong, so only requests through the proxy arrive."""
-        runtimes = DEBIAN, program(NEWEST, "node")
+        runtimes = SYSTEM, program(OLDEST, "node"), program(NEWEST, "node")
         node = self.enterContext(Node(BUILD, has_etcd=False, tls_cert=self.pki.server_cert,
                                       tls_key=self.pki.server_key))
         proxy = self.enterContext(Tunnel(node.url))
