@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds without warnings with the oldest and the newest gcc, and tests HTTP/2 with a libnghttp2 that limits no floods.
+"""Builds without warnings with a given GCC, and tests HTTP/2 with a libnghttp2 that limits no floods.
 The same build must also work with the later libnghttp2 of this machine.
 
 usage: compilers.py BUILD VERSION_OF_GCC [VERSION_OF_LIBNGHTTP2]

@@ -7,7 +7,7 @@ test('other_release_nightly', find_program('other_release.sh'), args: '--nightly
 test('requirements', find_program('requirements.py'), suite: 'unit', timeout: 60)
 test('old_system', find_program('old_system.sh'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
   env: downloads)
-foreach versions : [['11', '1.43'], ['15']]
+foreach versions : [['12', '1.43'], ['16']]
   test('gcc_' + versions[0], find_program('compilers.py'), args: [meson.project_build_root(), versions],
     suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false, env: downloads)
 endforeach
