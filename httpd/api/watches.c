@@ -487,6 +487,8 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     struct wire_reader reader = body ? *body : wire_reader_of(NULL, 0);
     struct watch_head head = {0};
     struct message_list changes;
+    if (!status && !access_is_still_valid(request))
+        status = PROTO_STATUS_NO_TOKEN;
     if (!status)
         status = watch_ok_decode(&reader, &head, &changes) ? PROTO_STATUS_UNAVAILABLE : head.status;
     bool is_in_doubt = !status && is_ahead(request, head.applied);

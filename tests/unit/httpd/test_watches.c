@@ -409,6 +409,39 @@ START_TEST(test_watches_until_now_complete_a_revision)
 }
 END_TEST
 
+static void hold_watch(struct fixture *which, struct bus_request *request)
+{
+    (void)which;
+    if (request->type == PROTO_WATCH && !store.calls++)
+        store.waiting = request->route;
+}
+
+/* The node learns of the first token while it waits for storaged. The third watch begins at a revision
+ * that is gone. */
+START_TEST(test_watches_check_the_client_again_before_they_begin)
+{
+    static const struct token token = {.id = "nothing"};
+    static const struct {
+        const char *target;
+        uint64_t from;
+    } cases[] = {{"/watch", 0}, {"/watch?from=3&until=now", 3}, {"/watch?from=1", 1}};
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        char text[8192] = "";
+        open_with(5, 2);
+        fixture.on_storaged = hold_watch;
+        int fd = begin_watch(cases[i].target);
+        while (!store.calls)
+            fixture_turn(&fixture, 1);
+        fixture_set_tokens(&fixture, &token, 1);
+        answer(&store.waiting, cases[i].from);
+        expect_text(fd, text, sizeof(text), "\r\n\r\n");
+        ck_assert_msg(!strncmp(text, "HTTP/1.1 401", 12), "%s: %s", cases[i].target, text);
+        close(fd);
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
 START_TEST(test_watches_refuse_invalid_requests)
 {
     static const struct {
@@ -444,4 +477,5 @@ UNIT_MAIN("watches", test_watches_send_each_change_once,
           test_watches_send_what_is_asked, test_watches_leave_out_other_events,
           test_watches_continue_where_the_client_was, test_watches_end_if_their_changes_are_gone,
           test_watches_end_at_the_present_revision, test_watches_until_now_complete_a_revision,
-          test_watches_ahead_of_storaged_end, test_watches_refuse_invalid_requests)
+          test_watches_ahead_of_storaged_end, test_watches_check_the_client_again_before_they_begin,
+          test_watches_refuse_invalid_requests)
