@@ -57,19 +57,21 @@ static uint64_t election_ms_max(const struct router *router)
 
 /* A node that is being repaired or added loses its leader whenever the snapshot fills its link. Its clients
  * are better off elsewhere, so they wait only briefly. After a short outage, a follower hears its leader
- * again before TCP has retransmitted what it sent itself, so they wait longer. */
+ * again before TCP has retransmitted what it sent itself, so they wait longer. A short election timeout
+ * does not make TCP retransmit sooner. */
 static uint64_t hold_ms_max(const struct router *router)
 {
-    bool is_learning =
-        availability_state(router->options.availability)->kind == AVAILABILITY_LEARNING;
-    bool is_recovering =
-        router->raft->leader && router->silent_ms &&
-        loop_now_ms(router->options.loop) - router->silent_ms < election_ms_max(router);
+    uint64_t election_ms = router->options.config->election_timeout_ms;
     if (consensus_is_removed(router->options.consensus))
         return 0;
-    if (is_learning)
-        return router->options.config->election_timeout_ms / 4;
-    return (is_recovering ? 2 : 1) * election_ms_max(router);
+    if (availability_state(router->options.availability)->kind == AVAILABILITY_LEARNING)
+        return election_ms / 4;
+    if (!router->raft->leader)
+        return election_ms_max(router);
+    uint64_t ms = 2 * timeouts_silence_ms(election_ms);
+    bool is_recovering =
+        router->silent_ms && loop_now_ms(router->options.loop) - router->silent_ms < ms;
+    return is_recovering ? 2 * ms : ms;
 }
 
 static bool may_hold_for(const struct router *router, const struct request *request, uint64_t ms)

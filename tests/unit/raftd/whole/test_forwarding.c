@@ -157,7 +157,7 @@ START_TEST(test_write_waits_before_a_full_socket_and_is_refused_in_time)
 END_TEST
 
 /* The leader is heard, but answers no PING. */
-START_TEST(test_write_is_held_longer_only_just_after_a_silence)
+static void expect_held_longer_only_just_after_a_silence(void)
 {
     start_follower();
     members.are_silent = true;
@@ -174,6 +174,18 @@ START_TEST(test_write_is_held_longer_only_just_after_a_silence)
     ck_assert_uint_eq(status_of(late), PROTO_STATUS_UNAVAILABLE);
     ck_assert_uint_eq(members.forwards, 0);
     world_stop();
+}
+
+START_TEST(test_write_is_held_longer_only_just_after_a_silence)
+{
+    expect_held_longer_only_just_after_a_silence();
+}
+END_TEST
+
+START_TEST(test_short_election_timeout_does_not_shorten_the_wait_for_a_known_leader)
+{
+    config.election_timeout_ms = 2 * STEP_MS;
+    expect_held_longer_only_just_after_a_silence();
 }
 END_TEST
 
@@ -445,16 +457,28 @@ START_TEST(test_calls_are_held_while_raftd_starts)
 }
 END_TEST
 
-START_TEST(test_calls_are_refused_if_the_start_takes_long)
+static void expect_refusal_after_two_election_timeouts_without_a_leader(void)
 {
     world_start(1);
     storaged.hangs = true;
     world_restart();
     struct call *read = call_read();
-    world_advance(2 * ELECTION_MS);
+    world_advance(2 * config.election_timeout_ms);
     ck_assert_uint_eq(read->status, PROTO_STATUS_UNAVAILABLE);
     storaged_resume();
     world_stop();
+}
+
+START_TEST(test_calls_are_refused_if_the_start_takes_long)
+{
+    expect_refusal_after_two_election_timeouts_without_a_leader();
+}
+END_TEST
+
+START_TEST(test_short_election_timeout_shortens_the_wait_without_a_leader)
+{
+    config.election_timeout_ms = 2 * STEP_MS;
+    expect_refusal_after_two_election_timeouts_without_a_leader();
 }
 END_TEST
 
@@ -465,8 +489,11 @@ UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_ter
           test_write_waits_before_a_full_socket_and_is_refused_in_time,
           test_write_waits_for_a_silent_leader_until_another_one_leads,
           test_read_does_not_wait_for_a_silent_connection,
-          test_write_is_held_longer_only_just_after_a_silence, test_read_follows_the_leaders,
-          test_lease_call_follows_the_leaders, test_changes_are_not_repeated_for_a_new_leader,
+          test_write_is_held_longer_only_just_after_a_silence,
+          test_short_election_timeout_does_not_shorten_the_wait_for_a_known_leader,
+
+          test_read_follows_the_leaders, test_lease_call_follows_the_leaders,
+          test_changes_are_not_repeated_for_a_new_leader,
           test_forwarded_read_is_not_forwarded_again,
           test_only_requests_for_the_leader_can_be_forwarded,
           test_follower_learns_the_commit_index_from_a_result,
@@ -474,4 +501,5 @@ UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_ter
           test_held_calls_keep_their_slots_when_they_are_repeated,
           test_calls_are_held_for_two_election_timeouts,
           test_calls_are_not_held_until_the_front_end_gives_up,
-          test_calls_are_held_while_raftd_starts, test_calls_are_refused_if_the_start_takes_long)
+          test_calls_are_held_while_raftd_starts, test_calls_are_refused_if_the_start_takes_long,
+          test_short_election_timeout_shortens_the_wait_without_a_leader)
