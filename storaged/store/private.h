@@ -87,7 +87,8 @@ struct store {
 void store_choose_format(struct store *store);
 
 /* Every change of the state is a task (tree/pager.h), which ends here. There is no rollback, so after
- * -EBADMSG the store has failed: it applies no entry and begins no checkpoint any more. */
+ * -EBADMSG the store has failed: it applies no entry and begins no checkpoint any more, and
+ * store_damage gives the reason. */
 int store_end_change(struct store *store, struct pager_task task, int code);
 
 /* Call the handler of the command, or its scout. */

@@ -52,12 +52,8 @@ void store_read_disk_space(struct store *store)
         (space_bytes + unused_bytes) / LIMIT_UNCOMPACTED_DISK_SHARE;
 }
 
-/* A record can be invalid although its page is intact. */
 static int explain(const struct store *store, int code, struct error *error)
 {
-    if (code && !store_damage(store)[0])
-        return error_set(error, code, "%s is damaged: it contains an invalid record",
-                         pager_path(store->pager));
     return code ? error_set(error, code, "%s", store_damage(store)) : 0;
 }
 
@@ -229,6 +225,8 @@ int store_end_change(struct store *store, struct pager_task task, int code)
 {
     code = store->has_failed ? -EBADMSG : pager_end_task(task, code);
     store->has_failed = code == -EBADMSG;
+    if (store->has_failed && !store_damage(store)[0]) /* all pages were intact */
+        pager_report_damage(store->pager, "it contains an invalid record");
     return code;
 }
 

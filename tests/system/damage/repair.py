@@ -4,6 +4,7 @@
 usage: repair.py BUILD [CASE...]
 """
 import ctypes
+import json
 import os
 import shutil
 import subprocess
@@ -134,6 +135,22 @@ class Store(Three):
         self.wait_until_repaired(self.follower)
         self.assertIn("event=store_unusable", self.follower.output())
         self.assertEqual(self.follower.get("account2"), "in the same leaf")
+
+    def test_entry_needs_an_invalid_record_in_an_intact_page(self):
+        token = self.leader.shell("token", "create", "app", "--write", "app/")
+        lease = json.loads(request(self.leader.http, "POST /leases?ttl=1h", token)[1])["id"]
+        self.follower.admin_get("/kv/account")  # a linearizable read, so the follower has applied the lease
+        self.follower.stop()
+        path = files.store_of(self.follower)
+        data = files.read_from_disk(path)
+        number, = files.pages_by_kind(data)["system"]
+        before, owner, after = files.page_of(data, number).partition(b"-\1\0\0\0")  # its id and number of prefixes
+        self.assertTrue(owner)
+        files.write_to_disk(path, number, files.with_checksum(before + b"-\2\0\0\0" + after))
+        self.follower.spawn()
+        self.assertEqual(request(self.leader.http, f"PUT /kv/app/key?lease={lease}", token, "value")[0], 200)
+        self.follower.wait_until("the write", lambda: self.follower.admin_get("/kv/app/key") == "value")
+        self.assertRegex(self.follower.output(), "(?s)event=store_unusable .*an invalid record.*event=repaired")
 
     def test_file_is_truncated_or_cannot_be_opened(self):
         with open(files.store_of(self.leader), "r+b") as file:

@@ -10,7 +10,10 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 #include "storaged/store/shown_hash.h"
+#include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
+
+#include <errno.h>
 
 /* Appends the command to `bytes`, which it frees. `token` 0: the client has none. */
 static struct command_result apply_with(struct store *store, uint64_t token, struct buffer *bytes)
@@ -357,7 +360,35 @@ START_TEST(test_tokens_are_checkpointed_at_once)
 }
 END_TEST
 
-UNIT_MAIN("tokens", test_tokens_are_checkpointed_at_once, test_tokens_deleted_ones_change_nothing,
+/* The page is intact. Without a reason, the next storaged would not wait for a repair. */
+START_TEST(test_tokens_invalid_record_is_reported_as_damage)
+{
+    struct token token = {.id = "second"};
+    struct buffer bytes = {0};
+    struct command_result result;
+    struct store_status status;
+    enter_folder();
+    struct store *store = open_store();
+    uint64_t number = create(store, 0, "first", "a/");
+    struct system_key key = system_key_of('P', &number, NULL);
+    ck_assert_int_eq(system_put(store, system_bytes(&key), number, bytes_of_text("?")), 0);
+    ck_assert_str_eq(store_damage(store), "");
+    envelope_encode(&bytes, &(struct envelope){.token = number});
+    token_delete_encode(&bytes, &token);
+    struct apply_entry entry = {
+        .term = 1, .kind = ENTRY_COMMAND, .data = bytes.bytes, .data_bytes = bytes.length};
+    ck_assert_int_eq(store_apply(store, &entry, &result), -EBADMSG);
+    ck_assert_str_eq(store_damage(store), TREE_FILE ": it contains an invalid record");
+    store_fill_status(store, &status);
+    ck_assert_uint_eq(status.health, PROTO_STATUS_DAMAGED);
+    buffer_free(&bytes);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+UNIT_MAIN("tokens", test_tokens_invalid_record_is_reported_as_damage,
+          test_tokens_are_checkpointed_at_once, test_tokens_deleted_ones_change_nothing,
           test_tokens_survive_a_restart, test_tokens_protect_leases,
           test_tokens_protect_each_key_of_a_lease, test_tokens_are_not_needed_by_the_cluster,
           test_tokens_are_sent_when_they_change, test_tokens_give_the_released_state_hash,
