@@ -66,11 +66,9 @@ static uint64_t hold_ms_max(const struct router *router)
         return 0;
     if (availability_state(router->options.availability)->kind == AVAILABILITY_LEARNING)
         return election_ms / 4;
-    if (!router->raft->leader)
-        return election_ms_max(router);
     uint64_t ms = 2 * timeouts_silence_ms(election_ms);
-    bool is_recovering =
-        router->silent_ms && loop_now_ms(router->options.loop) - router->silent_ms < ms;
+    bool is_recovering = router->raft->leader && router->silent_ms &&
+                         loop_now_ms(router->options.loop) - router->silent_ms < ms;
     return is_recovering ? 2 * ms : ms;
 }
 

@@ -189,6 +189,25 @@ START_TEST(test_short_election_timeout_does_not_shorten_the_wait_for_a_known_lea
 }
 END_TEST
 
+START_TEST(test_write_outlasts_a_short_outage_in_which_the_leader_is_lost)
+{
+    config.election_timeout_ms = 2 * STEP_MS;
+    start_follower();
+    members.are_silent = true;
+    struct call *call = call_propose(1, 1);
+    follow_for(2 * config.election_timeout_ms);
+    WAIT_UNTIL(!core()->leader, world_advance(ROUTER_POLL_MS));
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(status_of(call), PENDING);
+    members.are_silent = false;
+    follow_for(STEP_MS);
+    ck_assert_uint_eq(members.forwards, 1);
+    reply_result(PROTO_STATUS_OK, 0);
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_write_waits_for_a_silent_leader_until_another_one_leads)
 {
     start_follower();
@@ -491,6 +510,7 @@ UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_ter
           test_read_does_not_wait_for_a_silent_connection,
           test_write_is_held_longer_only_just_after_a_silence,
           test_short_election_timeout_does_not_shorten_the_wait_for_a_known_leader,
+          test_write_outlasts_a_short_outage_in_which_the_leader_is_lost,
 
           test_read_follows_the_leaders, test_lease_call_follows_the_leaders,
           test_changes_are_not_repeated_for_a_new_leader,
