@@ -54,11 +54,16 @@ struct client *client_new(const char *kind)
     return client;
 }
 
+void client_await_end_of_quiet(void)
+{
+    while (now_us < clients_pause_until_us)
+        pause_us(100 * MS);
+}
+
 void client_pause(void)
 {
     pause_us(random_below(one_in(3) ? 2 * MS : plan.request_pause_us));
-    while (now_us < clients_pause_until_us)
-        pause_us(100 * MS);
+    client_await_end_of_quiet();
 }
 
 static void *run_client(void *context)

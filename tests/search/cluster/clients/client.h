@@ -57,6 +57,8 @@ int ask(struct client *client, const char *expected, const char *format, ...)
 /* The same, but returns after the head if the status is 200. The caller closes `http`. */
 int ask_stream(struct client *client, const char *expected, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Waits for clients_pause_until_us. client_pause includes this. */
+void client_await_end_of_quiet(void);
 void client_pause(void);
 /* Sometimes it gives up during the next response. */
 void client_may_leave_early(struct client *client);

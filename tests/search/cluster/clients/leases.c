@@ -224,6 +224,7 @@ static void use_lease(struct client *client, struct lease *lease, char key[stati
         await_expiry(lease, key);
     else
         pause_within(lease);
+    client_await_end_of_quiet(); /* the revocation follows, and is a write */
     (void)has_expired(lease, key);
 }
 
