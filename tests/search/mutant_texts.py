@@ -7,6 +7,7 @@ import sys
 from search.cluster.durability_mutants import DURABILITY_MUTANTS
 from search.cluster.grpc_mutants import GRPC_MUTANTS
 from search.cluster.lease_mutants import LEASE_MUTANTS
+from search.cluster.member_mutants import MEMBER_MUTANTS
 from search.cluster.misses import MISSES
 from search.cluster.ownership_mutants import OWNERSHIP_MUTANTS
 from search.cluster.request_mutants import REQUEST_MUTANTS
@@ -25,7 +26,7 @@ def replaced_texts():
     for file, mutants in watch.MUTANTS.items():
         yield from ((name, [f"httpd/{file}"], text) for name, text, _ in mutants)
     for name, *_, patches in (*REVERTED, *LEASE_MUTANTS, *DURABILITY_MUTANTS, *GRPC_MUTANTS, *OWNERSHIP_MUTANTS,
-                              *REQUEST_MUTANTS, *MISSES, *STATE_MUTANTS):
+                              *MEMBER_MUTANTS, *REQUEST_MUTANTS, *MISSES, *STATE_MUTANTS):
         yield from ((name, [file], text) for file, text, _ in patches)
 
 

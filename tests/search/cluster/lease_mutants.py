@@ -73,7 +73,7 @@ LEASE_MUTANTS = [
         ("storaged/store/leases.c",
          "int code = lease_get(store, revoke->id, &lease);",
          "int code = lease_get(store, revoke->id, &lease); if (code == STORE_NOT_FOUND) return "
-         "locks_on_lease_deleted(store, revoke->id, index);"),
+         "locks_on_lease_deleted(store, revoke->id, apply->index);"),
         ("storaged/store/locks.c",
          "code = system_remove(store, system_bytes(&key)); if (!code) code = system_remove(store, "
          "system_bytes(&position));",
