@@ -3,7 +3,7 @@
 A bug that the simulator no longer finds moves here. The patches have the form of reverted_fixes.py.
 """
 
-# (name, commit of the fix or None, test program, its case, [(file, before, after)])
+# (name, commit of the fix or None, test program, its case or scenario, [(file, before, after)])
 MISSES = [
     # Repairs came later, so a node under repair stays closed.
     ("a joining node serves data without credentials", "b80ed5a5",
@@ -100,6 +100,10 @@ MISSES = [
          ("raftd/consensus/consensus.c",
           "consensus->hard_state.raft = consensus->raft.hard_state;",
           "consensus->hard_state.raft.term = consensus->raft.hard_state.term;"),
+     ]),
+    ("a slow leader steps down among slow followers", "c8ea9a5c",
+     "tests/unit/scenarios/conure-scenario", "tests/unit/scenarios/slow_leader.txt", [
+         ("raftd/core/roles.c", "|| is_disk_hung(raft))", "|| raft->disk_ms >= raft->timing.disk_ms)"),
      ]),
     ("a repair takes a snapshot without acknowledged entries", None,
      "tests/unit/raftd/whole/raftd_test_repair_offer", "test_snapshot_for_a_repair_contains_the_whole_log", [

@@ -100,13 +100,17 @@ def first_violation(expected, seeds, copy):
 def failure_of_test(program, case, copy):
     """Only a failed assertion counts, not a timeout or a case that does not exist."""
     build = copy / "build"
-    if program.endswith(".py"):
+    failure = rf"(:F:.*|^FAIL: )({case.split('.')[-1]}\b.*)"
+    if case.endswith(".txt"):
+        command = [build_in(build, program), copy / case]
+        failure = rf"({re.escape(case)}):(\d+: .*)"
+    elif program.endswith(".py"):
         build_in(build, "programs")
         command = [f"PYTHONPATH={copy / 'tests'}", copy / program, build, case]
     else:
         command = [f"CK_RUN_CASE={case}", build_in(build, program)]
     output = run("env", *command, check=False).stdout
-    found = re.search(rf"(:F:.*|^FAIL: )({case.split('.')[-1]}\b.*)", output, re.MULTILINE)
+    found = re.search(failure, output, re.MULTILINE)
     if not found:
         raise RuntimeError(f"survives {case}:\n{output[-500:]}")
     return "test", found[2]

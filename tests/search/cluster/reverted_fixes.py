@@ -72,9 +72,6 @@ REVERTED = [
         ("raftd/core/roles.c", "!candidate_tick(raft, event->elapsed_ms, update))", "false)"),
         ("raftd/core/votes.c", "raft->hard_state.vote ? 2 * elapsed_ms : 0;", "0;"),
     ]),
-    ("a slow leader steps down among slow followers", "c8ea9a5c", "slow nodes", [
-        ("raftd/core/roles.c", "|| is_disk_hung(raft))", "|| raft->disk_ms >= raft->timing.disk_ms)"),
-    ]),
     ("a node whose disk has long hung accepts a watch", "18ceb8e3", "drill.* expects 503|stalls", [
         ("httpd/backend/status/liveness.c", "|| (conditions & MISSES_COMMITS))", ")"),
     ]),
