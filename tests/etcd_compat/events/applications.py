@@ -10,6 +10,7 @@ from support.lib.timing import wait_for
 
 PAUSE_S = 0.5  # between the steps of an application
 TTL_S = 600
+STREAM_S = 3600  # a stream lasts for a whole scenario, whose steps have their own deadlines
 NUMBERS = itertools.count(1)  # for unique keys
 
 
@@ -47,7 +48,7 @@ class Application(threading.Thread):
             self.is_closed.wait(PAUSE_S)
 
     def open(self, method, **request):
-        self.stream = self.client.stream(method, self.metadata, **request)
+        self.stream = self.client.stream(method, self.metadata, STREAM_S, **request)
         return contextlib.closing(self.stream)
 
     def note(self, kind):

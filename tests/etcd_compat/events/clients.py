@@ -42,13 +42,13 @@ def message_type(method, suffix):
 
 
 class GrpcStream:
-    def __init__(self, client, method, request, metadata):
+    def __init__(self, client, method, request, metadata, timeout):
         self.type, self.requests = message_type(method, "Request"), queue.SimpleQueue()
         self.send(**request)
         if method == "Observe":
             self.requests.put(None)
         start = client.channel.stream_stream(METHODS[method][0], None, message_type(method, "Response").FromString)
-        self.call = start(iter(self.requests.get, None), **client.options(metadata, PATIENCE_S))
+        self.call = start(iter(self.requests.get, None), **client.options(metadata, timeout))
 
     def send(self, **fields):
         self.requests.put(self.type(**fields).SerializeToString())
@@ -88,14 +88,14 @@ class Grpc:
         except grpc.RpcError as error:
             raise failure(error.code().name, error.details()) from None
 
-    def stream(self, method, metadata=(), /, **request):
-        return GrpcStream(self, method, request, metadata)
+    def stream(self, method, metadata=(), timeout=PATIENCE_S, /, **request):
+        return GrpcStream(self, method, request, metadata, timeout)
 
 
 class JsonStream:
     """A request on a connection of its own, and the messages of its response."""
 
-    def __init__(self, client, method, request, metadata, timeout=PATIENCE_S):
+    def __init__(self, client, method, request, metadata, timeout):
         self.type, self.response = message_type(method, "Response"), None
         self.connection = http.client.HTTPConnection(client.addresses[0], timeout=timeout)
         headers = {f"Grpc-Metadata-{name}": value for name, value in dict(metadata).items()}
@@ -141,8 +141,8 @@ class Json:
         with contextlib.closing(JsonStream(self, method, fields, metadata, timeout)) as stream:
             return stream.receive()
 
-    def stream(self, method, metadata=(), /, **request):
-        return JsonStream(self, method, request, metadata)
+    def stream(self, method, metadata=(), timeout=PATIENCE_S, /, **request):
+        return JsonStream(self, method, request, metadata, timeout)
 
 
 def log_in(client, name, password):
