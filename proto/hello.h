@@ -14,7 +14,7 @@
 /* Increases by one with each release, even if no message changes (deploy/CHANGELOG.md). Tests build
  * daemons that claim to be older. */
 #ifndef MESSAGES_VERSION
-#define MESSAGES_VERSION 13u
+#define MESSAGES_VERSION 14u
 #endif
 /* Of the previous release, which is the oldest that this one works with. A cluster that does not require
  * it yet is made to (EXTENDING.md), so its commands need no alternative. */

@@ -33,7 +33,6 @@ static const struct {
     {"* supports message versions *", reason_versions_differ},
     {"* runs an earlier release, which cannot apply*", reason_release_ruled_out},
     {"known copy: *", reason_known_copy},
-    {"this path does not exist*", reason_no_such_path}, /* from httpd before 0.10 */
 };
 
 bool reason_is(const char *wanted, const char *code, const char *text)

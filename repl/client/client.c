@@ -185,7 +185,7 @@ static enum outcome judge_not_found(const struct attempt *attempt, const char *s
     const char *detail = json_get_text(problem, "detail");
     bool is_of_node = json_get(problem, "title") && json_get_number(problem, "status", 0) == 404 &&
                       detail[0] && !json_get(problem, "type");
-    bool is_wrong_path = reason_is(reason_no_such_path, json_get_text(problem, "code"), detail);
+    bool is_wrong_path = !strcmp(json_get_text(problem, "code"), reason_no_such_path);
     cJSON_Delete(problem);
     if (!is_wrong_path && (is_of_node || is_node(attempt, server)))
         return OUTCOME_ANSWERED;

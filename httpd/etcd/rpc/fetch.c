@@ -274,7 +274,7 @@ static void on_chunk(void *context, unsigned status, struct wire_reader *body)
     }
 }
 
-/* A scan ends with its storaged. One of release 0.9 could even take its number for another scan. */
+/* A scan ends with its storaged. */
 static void ask_chunk(struct fetch *fetch)
 {
     struct rpc_options options = {.on_end = on_chunk, .context = fetch, .slot = &fetch->rpc};

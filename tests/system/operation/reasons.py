@@ -88,11 +88,6 @@ class Reworded(Programs):
 class OldRaftd(Programs):
     old = ("raftd",)
 
-    def check(self, prepare, expected, remedy):
-        """The doctor quotes raftd's sentence, and that of 0.9 advises deleting the directory."""
-        expected = [text.replace("move its data directory aside", "delete its data directory") for text in expected]
-        super().check(prepare, expected, remedy)
-
 
 class OldHttpd(Programs):
     old = ("httpd",)

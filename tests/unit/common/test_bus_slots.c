@@ -463,7 +463,7 @@ START_TEST(test_slots_that_the_system_refuses_are_tried_again_later)
 }
 END_TEST
 
-/* As with a daemon of release 0.9. The socket of the first server stays behind. */
+/* As with a daemon that offers no slots. The socket of the first server stays behind. */
 START_TEST(test_slots_need_both_sides)
 {
     struct caller caller;

@@ -9,8 +9,8 @@ struct sample {
     const void *records; /* the structs in its list */
     unsigned records_count;
     const char *golden; /* the expected bytes in hexadecimal; they never change after a release */
-    /* With the members SINCE(13), which `golden` lacks. NULL: there are none. */
-    const char *golden_13;
+    /* With the members SINCE(14), which `golden` lacks. NULL: there are none. */
+    const char *golden_14;
 };
 
 /* The last one has the number 0. */

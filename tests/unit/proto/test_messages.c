@@ -59,10 +59,10 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
         const struct sample *sample = sample_of(entry->number);
         ck_assert_msg(sample != NULL, "no sample of %s", entry->name);
         const struct format *format = message_formats[entry->number];
-        const char *goldens[] = {sample->golden, sample->golden_13}, *golden = NULL;
+        const char *goldens[] = {sample->golden, sample->golden_14}, *golden = NULL;
         struct buffer body = sample_build(sample), converted = {0};
-        for (uint16_t version = 12; version <= 13; version++) {
-            golden = goldens[version - 12] ? goldens[version - 12] : golden;
+        for (uint16_t version = 13; version <= 14; version++) {
+            golden = goldens[version - 13] ? goldens[version - 13] : golden;
             ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length), format,
                                             MESSAGES_VERSION, version, &converted),
                              0);

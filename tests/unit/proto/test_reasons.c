@@ -26,7 +26,6 @@ static const struct pin frozen[] = {
     {BECAUSE(versions_differ), " supports message versions "},
     {BECAUSE(release_ruled_out), " runs an earlier release, which cannot apply"},
     {BECAUSE(known_copy), "known copy: ", AT_THE_START},
-    {BECAUSE(no_such_path), "this path does not exist", AT_THE_START},
 };
 #define FROZEN_COUNT (sizeof(frozen) / sizeof(*frozen))
 
