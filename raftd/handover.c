@@ -61,7 +61,7 @@ static void transfer_if_unable(struct raftd *raftd, uint32_t conditions)
     }
 }
 
-/* Followers that do not forward send their clients to the leader's httpd, so that must work. */
+/* Followers that do not forward every request send clients to the leader's httpd, so that must work. */
 static void transfer_if_without_httpd(struct raftd *raftd)
 {
     const struct membership *members = consensus_membership(raftd->consensus);

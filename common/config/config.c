@@ -75,8 +75,9 @@ const struct config_key config_keys[] = {
      "off if not set"},
     {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
      "additional host names that clients use for this node"},
-    {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), "redirect", 0, 0,
-     "how a follower handles requests for the leader: redirect (307), forward, or conflict (409)"},
+    {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), NULL, 0, 0,
+     "how a follower handles requests for the leader: redirect (307), forward, or conflict (409); "
+     "if not set, it forwards all but GET /kv?key=K"},
     {"raft_advertise_addr", SCOPE_NODE, KIND_ADDRESS, AT(raft_advertise_address), NULL, 0, 0,
      "address advertised to peers (default: raft_addr)"},
     {"http_advertise_addr", SCOPE_NODE, KIND_ADDRESS, AT(http_advertise_address), NULL, 0, 0,

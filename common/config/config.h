@@ -14,7 +14,12 @@ struct config_address {
     uint16_t port;
 };
 
-enum config_follower_mode { FOLLOWER_REDIRECT, FOLLOWER_FORWARD, FOLLOWER_CONFLICT };
+enum config_follower_mode {
+    FOLLOWER_DEFAULT, /* like FORWARD, but one request is redirected (httpd/api/kv.c) */
+    FOLLOWER_REDIRECT,
+    FOLLOWER_FORWARD,
+    FOLLOWER_CONFLICT
+};
 
 /* How the user has named the node. */
 enum config_naming {
@@ -138,6 +143,12 @@ int config_load_or_exit(struct config *config, const struct config_program *prog
 static inline uint32_t config_seeds_needed(const struct config *config)
 {
     return config->bootstrap_needs_all ? config->seeds_count : config->seeds_count / 2 + 1;
+}
+
+/* Whether a follower passes the requests of all clients on to the leader. */
+static inline bool config_forwards(const struct config *config)
+{
+    return config->follower_mode == FOLLOWER_DEFAULT || config->follower_mode == FOLLOWER_FORWARD;
 }
 
 /* host:port, with brackets around an IPv6 host. */

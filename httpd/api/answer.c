@@ -4,6 +4,7 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/daemons/reconnect.h"
+#include "httpd/backend/reads/reads.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/writes/key_limits.h"
 #include "httpd/backend/writes/writes.h"
@@ -123,13 +124,19 @@ void answer_unavailable(struct request *request, const char *detail)
     request_answer_problem(request, &problem);
 }
 
+static enum config_follower_mode mode_of(const struct request *request)
+{
+    if (request->read && request->read->is_for_leader)
+        return FOLLOWER_REDIRECT;
+    return availability_forwards_for(request) ? FOLLOWER_FORWARD
+                                              : request->front->config->follower_mode;
+}
+
 /* If raftd forwards a request, it replies that it is not the leader only if the leader has changed in
  * the meantime. */
 static void answer_not_leader(struct request *request, const struct leader_hint *hint)
 {
-    enum config_follower_mode mode = availability_forwards_for(request)
-                                         ? FOLLOWER_FORWARD
-                                         : request->front->config->follower_mode;
+    enum config_follower_mode mode = mode_of(request);
     char location[LIMIT_URL_BYTES_MAX + LIMIT_HTTP_URI_BYTES_MAX + 1];
     struct problem problem;
     if (!hint || !hint->raft_address[0] || !hint->http_url[0]) {

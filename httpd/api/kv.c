@@ -90,6 +90,16 @@ static void answer_read(struct request *request, const struct read_record *recor
         answer_status(request, record->status, NULL);
 }
 
+/* By default, a follower serves every request but this one, for which the API promises 307. A browser
+ * does not let a page follow it, and a client must not send its credentials to another node. */
+static bool is_redirected_by_default(const struct request *request)
+{
+    const struct head *head = &request->head;
+    return request->front->config->follower_mode == FOLLOWER_DEFAULT &&
+           request->method == METHOD_GET && request->route->kind == ROUTE_EXACT &&
+           !request->token && !head->authorization && !head->origin && !head->page;
+}
+
 int kv_prepare_read(struct request *request, struct problem *problem)
 {
     struct kv_read *read = memory_new_zeroed(1, sizeof(*read));
@@ -101,8 +111,10 @@ int kv_prepare_read(struct request *request, struct problem *problem)
     read->read.is_local = read->is_stale || read->at;
     if (!status && !has_range)
         status = read_key(request, TOKEN_READ, &read->read.key, &read->read.key_bytes, problem);
-    if (status || (!has_range && !read->at && !read->at_ms && !read->all_versions))
+    if (status || (!has_range && !read->at && !read->at_ms && !read->all_versions)) {
+        read->read.is_for_leader = is_redirected_by_default(request);
         return status;
+    }
     read->range = memory_new(sizeof(*read->range));
     read->read.on_index = scans_add;
     if (has_range)

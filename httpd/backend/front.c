@@ -167,7 +167,7 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->liveness = liveness_new(front);
     front->access = access_new(front);
     front->refresh = refresh_new(front);
-    front->forwards = front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD;
+    front->forwards = front->always_forwards || config_forwards(front->config);
     int code = open_server(front, &front->server, listen_fd, error);
     if (!code && admin_fd >= 0)
         code = open_server(front, &front->admin_server, admin_fd, error);

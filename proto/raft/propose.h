@@ -64,7 +64,7 @@ uint16_t result_refusal(const struct result_record *record);
 struct read_index_reply {
     uint16_t status; /* OK, NOT_LEADER, UNAVAILABLE, BUSY */
     uint64_t index;
-    struct leader_hint hint;
+    struct leader_hint hint; /* with OK: empty if the caller's own node leads */
 };
 MESSAGE_FORMAT(read_index_ok, read_index_reply)
 

@@ -85,6 +85,8 @@ void reads_on_index(struct reads *reads, uint64_t read, uint64_t index)
         return;
     assert(read && consensus_raft(reads->consensus)->role == RAFT_LEADER);
     struct read_index_reply reply = {.status = PROTO_STATUS_OK, .index = index};
+    if (pending->forwarder)
+        consensus_fill_hint(reads->consensus, &reply.hint);
     reads_answer(&pending->route, &reply);
     pending->read = 0;
 }

@@ -35,8 +35,7 @@ static const struct router_rule *rule_of(const struct router *router, const stru
 /* Whether the request is forwarded if another node leads. */
 static bool is_forwardable(const struct router *router, const struct request *request)
 {
-    return rule_of(router, request)->forward == ALWAYS ||
-           router->options.config->follower_mode == FOLLOWER_FORWARD ||
+    return rule_of(router, request)->forward == ALWAYS || config_forwards(router->options.config) ||
            availability_must_forward(router->options.availability, request->route.link);
 }
 

@@ -25,7 +25,7 @@ struct router_rule {
     int (*serve)(struct raftd *raftd, struct request *request); /* returns as request.h says */
     /* A request for the leader may be held. Only these use the members that follow. */
     enum { ANY_NODE, LEADER } server;
-    /* BY_MODE: with follower_mode: forward, or if its front end requires it (availability.h), which
+    /* BY_MODE: if follower_mode says so, or if its front end requires it (availability.h), which
      * etcdd does, and httpd if clients have tokens. Otherwise the handler names the leader. */
     enum { BY_MODE, ALWAYS } forward;
     /* IF_REFUSED: only if nothing was done. IF_LOST: also if the outcome is unknown. */

@@ -25,7 +25,7 @@ struct attempt {
     uint64_t patience_ms; /* as in probes.h */
     bool has_left;        /* in this round, a server was left that may only be slow */
     bool awaits_start;    /* as in struct client */
-    bool is_starting;     /* a server did not listen, and the request waits for it */
+    bool may_recover;     /* a server is starting, or the leader is stopping: the request waits */
     bool is_refused;      /* a server answered that it cannot apply the request now */
     bool is_unknown;      /* a write may have been applied */
     bool is_mixed;        /* the servers belong to different clusters */
@@ -119,6 +119,13 @@ static uint64_t silence_ms(const struct attempt *attempt)
     return attempt->has_next ? request->wait_ms + REPL_ANSWER_MS_MAX : 0;
 }
 
+/* A follower can still redirect to a leader that is stopping, but will soon know the next one. */
+static bool is_stopping(enum outcome outcome, const struct exchange_answer *answer)
+{
+    return answer->is_absent || outcome == OUTCOME_BROKEN ||
+           (outcome == OUTCOME_ANSWERED && answer->status == 503);
+}
+
 /* Sends one request within the remaining time. Sends nothing if no time is left. The token is not sent
  * to a server to which another one has redirected: nodes redirect only clients without a token. */
 static enum outcome attempt_exchange(struct attempt *attempt, const char *url, bool is_redirected)
@@ -146,8 +153,9 @@ static enum outcome attempt_exchange(struct attempt *attempt, const char *url, b
         exchange_run(attempt->client->exchange, &one, &attempt->client->answer, attempt->error);
     if (attempt->client->answer.is_silent && attempt->request->servers->count > 1)
         attempt->has_left = true;
-    if (attempt->client->answer.is_absent && attempt->awaits_start)
-        attempt->is_starting = true;
+    if ((attempt->client->answer.is_absent && attempt->awaits_start) ||
+        (is_redirected && is_stopping(outcome, &attempt->client->answer)))
+        attempt->may_recover = true;
     if (outcome != OUTCOME_ANSWERED || attempt->client->answer.status != 502 ||
         attempt->request->is_change)
         return outcome;
@@ -337,7 +345,7 @@ static bool pause_attempt(const struct attempt *attempt)
            (attempt->has_left || !nanosleep(&pause, NULL));
 }
 
-/* If no other server could serve the request, those that were left or may be starting get more time. */
+/* If no other server could serve the request, those that were left or may recover get more time. */
 static enum client_result attempt_rounds(struct attempt *attempt)
 {
     uint64_t until_ms = attempt->until_ms; /* a stream moves that of the attempt */
@@ -345,7 +353,7 @@ static enum client_result attempt_rounds(struct attempt *attempt)
     do
         (void)attempt_servers(attempt, &result);
     while (attempt->client->failures_count && clock_monotonic_ms() < until_ms &&
-           (attempt->has_left || (attempt->is_starting && pause_attempt(attempt))));
+           (attempt->has_left || (attempt->may_recover && pause_attempt(attempt))));
     return result;
 }
 
@@ -353,7 +361,7 @@ static enum client_result attempt_rounds(struct attempt *attempt)
 static bool should_repeat(const struct attempt *attempt, enum outcome outcome)
 {
     long status = attempt->client->answer.status;
-    if ((attempt->has_left || attempt->is_starting) && attempt->client->failures_count)
+    if ((attempt->has_left || attempt->may_recover) && attempt->client->failures_count)
         return true;
     if (outcome == OUTCOME_ANSWERED)
         return status == 503 || status == 504;

@@ -15,6 +15,7 @@
  * index. */
 struct read {
     bool is_local; /* the node's own data, whatever the leader has */
+    bool is_for_leader; /* on a follower, it fails with NOT_LEADER instead of being read */
     const uint8_t *key;
     size_t key_bytes;
     uint64_t at; /* the revision of the key; 0: the current state */

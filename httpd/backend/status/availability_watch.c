@@ -35,8 +35,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 /* Clients must not send their tokens to another node. */
 static bool forwards_for_all(const struct front *front)
 {
-    return front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD ||
-           access_is_closed(front);
+    return front->always_forwards || config_forwards(front->config) || access_is_closed(front);
 }
 
 /* A web page of this node has sent a write. Browsers do not let it follow a redirect to another node. */

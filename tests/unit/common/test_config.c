@@ -102,7 +102,7 @@ START_TEST(test_config_defaults_are_the_documented_ones)
     ck_assert_uint_eq(config.value_bytes_max, 1048576);
     ck_assert_uint_eq(config.history_bytes_max, LIMIT_HISTORY_BYTES_DEFAULT);
     ck_assert_uint_eq(config.history_age_ms_max, 0);
-    ck_assert_int_eq(config.follower_mode, FOLLOWER_REDIRECT);
+    ck_assert_int_eq(config.follower_mode, FOLLOWER_DEFAULT);
     ck_assert_uint_eq(config.seeds_count, 0);
     config_address_format(&config.raft_address, address, sizeof(address));
     ck_assert_str_eq(address, "127.0.0.1:7001");
