@@ -1,7 +1,7 @@
 # The configuration of this node. conuredb.yaml(5) describes all keys. To apply a change: systemctl restart conuredb
 data_dir: /var/lib/conuredb
 
-# Clients on other machines need an access token: conure-repl --data-dir /var/lib/conuredb token create NAME --all
+# Clients other than root on this machine need an access token: conure-repl --data-dir /var/lib/conuredb token create NAME --all
 #http_addr: :8081
 
 # Programs written for etcd use this port.

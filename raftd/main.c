@@ -10,6 +10,7 @@
 #include "common/process/inherit.h"
 #include "common/process/replaced.h"
 #include "common/process/sandbox.h"
+#include "common/process/socket_owner.h"
 #include "proto/message.h"
 #include "raftd/members/seeds.h"
 #include "raftd/new_cluster.h"
@@ -82,6 +83,8 @@ static int prepare(struct raftd *raftd, struct error *error)
     if (!code)
         ballast_make_folder();
     (void)memory_limit_bytes(); /* the sandbox hides it */
+    if (!code && !config->insecure)
+        code = socket_owner_open(error);
     if (!code)
         code = sandbox_enter("raftd", files, NULL, error);
     if (!code)

@@ -9,6 +9,8 @@
  *   connection ends, all calls in flight end with BUS_PEER_GONE or BUS_NOT_SENT, after the replies
  *   that arrived.
  * - Calls in flight, queued bytes and received bytes are limited (common/limits.h).
+ * - A TCP connection without a key is refused at both ends if the other process belongs to another user
+ *   of this machine (common/process/socket_owner.h).
  * - Within a node, the body of a large reply may lie in shared memory (bus_slots.h). Neither the
  *   handler nor the caller can tell.
  *

@@ -338,9 +338,26 @@ static void client_deliver(void *context, const struct frame *frame)
         client->options.on_cast(client->options.context, frame->type, &body);
 }
 
+/* Not even a refusal of another user's process counts, because some refusals stop a node. */
+static bool client_trusts_server(struct bus_client *client)
+{
+    struct error error;
+    int code = bus_stream_check_owner(client->stream, &error);
+    if (code == -ENOTCONN) {
+        bus_stream_close(client->stream);
+    } else if (code) {
+        client_on_hello_answered(client);
+        if (client->options.on_refused)
+            client->options.on_refused(client->options.context, error.text);
+    }
+    return !code;
+}
+
 static void client_on_frame(void *context, const struct frame *frame)
 {
     struct bus_client *client = context;
+    if (client->state == CLIENT_GREETING && !client_trusts_server(client))
+        return;
     if (frame->type == FRAME_TYPE_WELCOME) {
         client_on_welcome(client, frame);
         return;

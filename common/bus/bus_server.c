@@ -264,9 +264,14 @@ static void link_on_hello(struct link *link, struct bus_request *request)
     link->is_local = false;
     link->deferred_route = (struct bus_route){0};
     struct wire_reader body = request->body;
-    int code =
-        server->options.on_hello(server->options.context, &body, &link->peer, &welcome, &error);
-    if (code == -EINPROGRESS) {
+    int code = bus_stream_check_owner(link->stream, &error);
+    bool is_gone = code == -ENOTCONN;
+    if (!code)
+        code =
+            server->options.on_hello(server->options.context, &body, &link->peer, &welcome, &error);
+    if (is_gone) {
+        bus_stream_close(link->stream);
+    } else if (code == -EINPROGRESS) {
         link->deferred_route = request->route;
         link->deferred_hello.length = 0;
         buffer_append(&link->deferred_hello, request->body.at, request->body.left);

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
+#include "common/process/socket_owner.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -433,6 +434,18 @@ void bus_stream_abort(struct bus_stream *stream)
 pid_t bus_stream_peer_pid(const struct bus_stream *stream)
 {
     return stream->socket->peer_pid;
+}
+
+int bus_stream_check_owner(const struct bus_stream *stream, struct error *error)
+{
+    if (stream->socket->transport != &bus_tcp || stream->session)
+        return 0;
+    enum socket_owner owner = socket_owner_of_peer(stream->socket->fd);
+    if (owner != SOCKET_FOREIGN)
+        return owner == SOCKET_TRUSTED ? 0 : -ENOTCONN;
+    return error_set(error, -EACCES,
+                     "the two nodes run as different users, so they need the same "
+                     "cluster_key_file");
 }
 
 void bus_stream_trust(struct bus_stream *stream)

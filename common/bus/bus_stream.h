@@ -42,6 +42,9 @@ void bus_stream_free(struct bus_stream *stream);
 void bus_stream_trust(struct bus_stream *stream);
 /* The process at the other end of an ipc connection; 0 for tcp. */
 pid_t bus_stream_peer_pid(const struct bus_stream *stream);
+/* Whether the peer may be heard, once it has sent a frame. Over TCP, it needs a key or a trusted user
+ * (common/process/socket_owner.h). Returns 0, -ENOTCONN if it is gone, or -EACCES with a line. */
+int bus_stream_check_owner(const struct bus_stream *stream, struct error *error);
 /* The key with which the frames are encrypted, or `none`. NULL: the peer has not proved yet that it
  * knows the key. */
 const struct cluster_key *bus_stream_key(const struct bus_stream *stream);

@@ -45,6 +45,9 @@ const struct config_key config_keys[] = {
     {"etcd_trust_client_ca", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_client_ca), "false", 0, 0,
      "every certificate of tls_client_ca has all permissions on etcd_addr, until etcd's auth is "
      "enabled"},
+    {"etcd_trust_local_users", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_local_users), "false", 0, 0,
+     "every user of this machine has all permissions on etcd_addr, until a token exists or etcd's "
+     "auth is enabled"},
     {"etcd_client_cert_auth", SCOPE_FRONTS, KIND_BOOL, AT(etcd_client_cert_auth), "true", 0, 0,
      "the common name of a client's certificate selects a user or token on etcd_addr"},
     {"tls_ca", SCOPE_RAFTD, KIND_FILE, AT(tls_ca), NULL, 0, 0,
@@ -54,8 +57,8 @@ const struct config_key config_keys[] = {
     {"initial_token_file", SCOPE_NODE, KIND_FILE, AT(initial_token_file), NULL, 0, 0,
      "token with all permissions for a cluster that has none; see conure-launch new-token"},
     {"insecure", SCOPE_NODE, KIND_BOOL, AT(insecure), "false", 0, 0,
-     "allow remote peers without a cluster key, remote clients while no token exists, and tokens "
-     "without TLS; for trusted networks only"},
+     "allow peers without a cluster key, and clients while no token exists, from other machines "
+     "and users; also allow tokens without TLS; for trusted networks only"},
     {"audit", SCOPE_FRONTS, KIND_AUDIT, AT(audits_writes), "changes", 0, 0,
      "changes: log membership changes, token changes and denied requests; writes: also every "
      "written key"},

@@ -48,7 +48,7 @@ struct config {
     /* HTTPS; empty: not used */
     char tls_cert[LIMIT_PATH_BYTES_MAX], tls_key[LIMIT_PATH_BYTES_MAX];
     char tls_client_ca[LIMIT_PATH_BYTES_MAX], tls_ca[LIMIT_PATH_BYTES_MAX];
-    bool etcd_trust_client_ca, etcd_client_cert_auth;
+    bool etcd_trust_client_ca, etcd_trust_local_users, etcd_client_cert_auth;
     char cluster_key_file[LIMIT_PATH_BYTES_MAX];   /* common/config/cluster_key.h; empty: none */
     char initial_token_file[LIMIT_PATH_BYTES_MAX]; /* common/config/token_text.h; empty: none */
     bool insecure;      /* other machines may connect although there is no key */

@@ -80,7 +80,7 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # A Secret whose `token` Prometheus sends. Any token will do, so prefer one without permissions. Default: the first token.
+  # Required: a Secret whose `token` Prometheus sends. That token needs no permissions.
   tokenSecret: ""
 
 # `preferred` spreads the pods over machines if possible; `required` never puts two on one machine. Both prefer

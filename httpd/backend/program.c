@@ -9,6 +9,7 @@
 #include "common/process/listen.h"
 #include "common/process/replaced.h"
 #include "common/process/sandbox.h"
+#include "common/process/socket_owner.h"
 #include "httpd/backend/auth/initial_token.h"
 #include "httpd/backend/front.h"
 #include "httpd/http/certificate.h"
@@ -132,6 +133,8 @@ int program_run(const struct program *which, struct front *front, int argc, char
         code = initial_token_open(&config, &error);
     if (!code)
         code = open_admin_socket(&admin_fd, &error);
+    if (!code && !config.insecure)
+        code = socket_owner_open(&error);
     if (!code)
         code = sandbox_enter(program->name, certificates, NULL, &error);
     if (!code)

@@ -40,6 +40,7 @@ struct request_credentials {
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
     bool is_limited;              /* that certificate (proto/contracts/limited_purpose.h) */
+    uint8_t owner;                /* enum socket_owner; 0: the kernel has not been asked */
     /* For backend/auth/client_name.h. */
     uint64_t named_token;
     size_t name_bytes; /* 0: it has not been computed */
@@ -194,6 +195,8 @@ void request_free(struct request *request);
 
 /* Whether nobody on the network can read what the client sends and receives (TLS). */
 bool request_is_encrypted(const struct request *request);
+/* Whether a local client runs as root or as the node's user (common/process/socket_owner.h). */
+bool request_is_of_own_user(const struct request *request);
 /* Whether the client has shut down its side of the connection or closed it. */
 bool request_is_disconnected(const struct request *request);
 /* Whether the client has not read what is ready for it, for HTTPD_STALL_MS. */

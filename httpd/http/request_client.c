@@ -1,4 +1,5 @@
 /* What a request tells about its client (request.h). */
+#include "common/process/socket_owner.h"
 #include "httpd/http/connection.h"
 
 #include <arpa/inet.h>
@@ -7,6 +8,14 @@
 bool request_is_encrypted(const struct request *request)
 {
     return request->connection->channel.tls != NULL;
+}
+
+bool request_is_of_own_user(const struct request *request)
+{
+    struct request_credentials *credentials = request->credentials;
+    if (!credentials->owner)
+        credentials->owner = socket_owner_of_peer(request->connection->channel.fd);
+    return credentials->owner == SOCKET_TRUSTED;
 }
 
 bool request_is_disconnected(const struct request *request)

@@ -2,6 +2,7 @@
  * condition that never holds. So it takes the way of every other write, into the logs of a majority and
  * to storaged, but no key, lease or history changes. */
 #include "common/config/value.h"
+#include "common/process/socket_owner.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/program.h"
 #include "deploy/admin/base/url.h"
@@ -197,6 +198,15 @@ static bool check_etcd(struct doctor *doctor)
     return is_good;
 }
 
+static void check_owners(const struct config *config, bool has_token)
+{
+    if (config->insecure || socket_owner_open(NULL) || socket_owner_is_open() ||
+        (has_token && config->cluster_key_file[0]))
+        return;
+    finding_warning("this kernel cannot name the owners of sockets, so every user of this machine "
+                    "can get all data: create a token, and set cluster_key_file");
+}
+
 void check_clients(struct doctor *doctor)
 {
     const struct config *config = doctor->config;
@@ -209,6 +219,7 @@ void check_clients(struct doctor *doctor)
     }
     find_url(doctor, "http_addr", config->http_address, way.url);
     bool needs_token = has_tokens(doctor);
+    check_owners(config, needs_token);
     if (!connect_as(doctor, &way, NULL))
         return;
     for (uint32_t i = 0; i < config->http_hosts_count; i++)
@@ -229,7 +240,8 @@ void check_clients(struct doctor *doctor)
                way.needed ? " that have a " : "", way.needed ? way.needed : "", store.took_s * 1000,
                read.took_s * 1000);
     if (!needs_token && !config->insecure && !config->tls_client_ca[0])
-        finding_ok("those on other machines are refused until a token exists" RUN
+        finding_ok("those %son other machines are refused until a token exists" RUN
                    "conure-repl --data-dir %s token create admin --all",
+                   socket_owner_is_open() ? "of other users or " : "",
                    finding_word(config->data_dir));
 }

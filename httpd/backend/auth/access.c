@@ -530,22 +530,31 @@ bool access_is_public(const struct request *request)
     return needed == ACCESS_EVERYONE || (needed == ACCESS_OPTIONAL && !*field_of(request));
 }
 
+bool access_is_local(const struct request *request)
+{
+    return request->is_local && !request->head.is_proxied;
+}
+
 int access_check_anonymous(const struct request *request, bool is_trusted, struct problem *problem)
 {
     const struct front *front = request->front;
-    bool is_local = request->is_local && !request->head.is_proxied;
+    bool is_local = access_is_local(request);
     if (is_node(request))
         return 0;
     if (!access_is_public(request) && access_is_closed(front))
         return ask_for_token(request, problem);
     if (access_check_origin(request, problem))
         return (int)problem->status;
-    if (access_is_public(request) || is_local || front->config->insecure || is_trusted)
+    if (access_is_public(request) || front->config->insecure || is_trusted ||
+        (is_local && request_is_of_own_user(request)))
         return 0;
     problem_set(problem, HTTP_FORBIDDEN,
-                "only clients on the same machine may use this node without a token. To allow "
-                "others, create a token there (conure-repl token create) for them to send over "
-                "https, or set insecure: true in the configuration, in a network that you trust");
+                "only %s may use this node without a token. To allow others, create a token there "
+                "(conure-repl token create) for them to send%s, or set insecure: true in the "
+                "configuration, in a network that you trust",
+                is_local ? "root and the node's own user on its machine"
+                         : "clients on the same machine",
+                is_local ? "" : " over https");
     if (*field_of(request) || request->credentials->certificate[0])
         return access_deny(request, problem);
     return refuse(request, problem);

@@ -7,8 +7,8 @@
  * | with a token                             | what its rights say                                |
  * | with a limited certificate               | what the rights of the token of that name say      |
  * | identified as a user (front.identify)    | what its roles say, while auth is enabled          |
- * | without one, on this machine             | do everything, as long as the cluster is open      |
- * | without one, on another machine          | likewise, if the configuration says insecure: true |
+ * | without one, as root or the node's user  | do everything, as long as the cluster is open      |
+ * | without one, as any other client         | likewise, if the configuration says insecure: true |
  * | a node that proves the cluster key       | request /status and /join                          |
  * | anyone else                              | request /livez and /readyz; of etcdd, /version,    |
  * |                                          | /health and the list of members                    |
@@ -73,7 +73,9 @@ void access_remember(struct request *request, uint64_t number);
 uint64_t access_token_number(const struct front *front, struct bytes id);
 /* For a client without other credentials than a limited certificate. Sets request.token. */
 int access_identify_limited(struct request *request, struct problem *problem);
-/* For a client without credentials. `is_trusted`: it counts as one on this machine. */
+/* Whether the client is on this machine, and is no proxy that says so. */
+bool access_is_local(const struct request *request);
+/* For a client without credentials. `is_trusted`: it counts as the node's own user. */
 int access_check_anonymous(const struct request *request, bool is_trusted, struct problem *problem);
 /* Refuses hostile web pages (http/origin.h). */
 int access_check_origin(const struct request *request, struct problem *problem);

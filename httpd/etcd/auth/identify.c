@@ -63,6 +63,11 @@ static uint64_t find_certified(const struct request *request, bool is_trusted)
     return number ? number : find_user(request, name, &user) ? user.number : 0;
 }
 
+static bool is_trusted_locally(const struct request *request)
+{
+    return request->front->config->etcd_trust_local_users && access_is_local(request);
+}
+
 static int identify(struct request *request, struct problem *problem)
 {
     const struct front *front = request->front;
@@ -84,7 +89,7 @@ static int identify(struct request *request, struct problem *problem)
         return access_check_origin(request, problem);
     if (!state->is_enabled || !request->credentials->certificate[0] ||
         !front->config->etcd_client_cert_auth)
-        return access_check_anonymous(request, is_trusted, problem);
+        return access_check_anonymous(request, is_trusted || is_trusted_locally(request), problem);
     /* As in etcd, a common name that is no user has no permission. */
     problem_set(problem, HTTP_FORBIDDEN, "the certificate names neither a user nor a token");
     return access_deny(request, problem);

@@ -157,7 +157,10 @@ static const struct etcd_error *access_error_of(const struct request *request,
 {
     if (problem->status == HTTP_UNAUTHORIZED)
         return problem->token_error ? &etcd_no_token : &etcd_no_user;
-    return problem->status == HTTP_FORBIDDEN && request->route ? &etcd_no_permission : NULL;
+    /* Without auth, etcd refuses nobody. No program expects its words then, and ours name the remedy. */
+    bool has_auth = access_is_closed(request->front) || request->credentials->is_limited;
+    return problem->status == HTTP_FORBIDDEN && request->route && has_auth ? &etcd_no_permission
+                                                                           : NULL;
 }
 
 /* HAProxy's default HTTP check is OPTIONS, which etcd accepts for any target. It allows a browser nothing. */

@@ -56,7 +56,8 @@ class Stores(Service):
                  has_standbys=False):
         """Only with addresses of its own can ConureDB serve beside an etcd that still runs."""
         self.etcd = EtcdCluster(build, "--bcrypt-cost=4", *etcd_flags, hosts=hosts)
-        self.conure = Cluster(build, *node_flags, hosts=[], source="file", bootstrap="false", has_key=True)
+        self.conure = Cluster(build, *node_flags, hosts=[], source="file", bootstrap="false", has_key=True,
+                              etcd_trust_local_users="true")
         own_ports = free_ports(3) if self.etcd.ports else None  # on a single host, each node has its own
         for host, member in zip(hosts, self.etcd.nodes):
             ports = [port_of(each) for each in (member.etcd, member.raft, member.http)]

@@ -18,7 +18,8 @@ from support.lib.timing import wait_for
 ALL_OPTIONS = [
     "replicas=5", "tls.clientAuth=true", "etcd.enabled=true", "backup.enabled=true", "backup.className=slow",
     "storage.className=fast", "restore.existingClaim=old", "restore.path=backups", "restore.at=2026-12-01 14:03:20",
-    "serviceMonitor.enabled=true", "serviceMonitor.labels.release=prometheus", "service.type=LoadBalancer",
+    "serviceMonitor.enabled=true,serviceMonitor.tokenSecret=scrape", "serviceMonitor.labels.release=prometheus",
+    "service.type=LoadBalancer",
     "service.annotations.a=b", "hosts={kv.example.com}", "spread=required", "nodeSelector.disk=ssd", "podLabels.a=b",
     "podAnnotations.a=b", "tolerations[0].operator=Exists", "priorityClassName=high", "image.pullSecrets={registry}",
     "resources.limits.memory=1Gi", "clusterDomain=example.org", "settings.http_processes=null",
@@ -39,7 +40,8 @@ BAD_VALUES = {"replicas=0": "replicas", "replicas=17": "replicas", "replicas=thr
               "hosts={" + ",".join("abcdefghijklm") + "}": "hosts", "restore.at=17": "at", "spread=yes": "spread",
               "restore.path=backups": "restore.existingClaim", "image.repository=a:5000/b:1": "image.tag",
               "image.repository=b@sha256:12": "image.tag", "quorumWaitSeconds=-1": "quorumWaitSeconds",
-              "networkPolicy.client=a": "client", "extraEnv.A=b": "extraEnv"}
+              "networkPolicy.client=a": "client", "extraEnv.A=b": "extraEnv",
+              "serviceMonitor.enabled=true": "serviceMonitor.tokenSecret"}
 
 
 def refusal(function, *arguments):

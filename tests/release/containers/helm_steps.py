@@ -231,7 +231,8 @@ def restore():
     wait("no pods", lambda: not old.pods())
     db = install("conure2", "existingSecret=conure-auth", "tls.clientAuth=true", "etcd.enabled=true",
                  "backup.enabled=true", "restore.existingClaim=backups", f"restore.path={folder}",
-                 "serviceMonitor.enabled=true", acknowledged=old.acknowledged)
+                 "serviceMonitor.enabled=true", "serviceMonitor.tokenSecret=conure-metrics",
+                 acknowledged=old.acknowledged)
     yield f"{len(old.acknowledged)} writes are restored from the continuous backup, with mTLS: {db.check(3)}"
     db.lose_volumes(0)
     yield f"pod 0 has lost its volume, and is not restored again: {db.check(3)}"
@@ -240,6 +241,8 @@ def restore():
     yield f"the notes work, and end the restore: {db.check(3, may_fail=False)}"
     assert "initContainers" not in db.pod(0)["spec"]
     assert Client("conure2", db.token, db.ca).refusal(db.service).startswith("403")
+    token = db.execute(0, *SHELL, "token", "create", "prometheus")
+    kubectl("create", "secret", "generic", "conure-metrics", f"--from-literal=token={token}")
     assert [each["conure_raft_has_leader"] for each in scrape(db.name)] == [1, 1, 1]
     assert "Succeeded" in call("helm", "test", db.name)
     with open("/etc/hosts", "a") as hosts:  # of the node
@@ -313,9 +316,15 @@ def previous_release():
 def lone_container():
     """The example of deploy/docs/containers.md, with kubectl in place of podman."""
     lines = re.search(r"```sh\npodman build.*?\n(.*?)```", (SOURCE / "deploy/docs/containers.md").read_text(), re.S)[1]
-    run, rest = lines.split("\n", 1)
-    kubectl("--namespace=default", "run", "conuredb", "--image=localhost/conuredb:test",
-            *(f"--env={each}" for each in re.findall(r" -e (\S+)", run)))
+    first, run, rest = lines.replace("\\\n", "").split("\n", 2)
+
+    def container(name, line):
+        return {"name": name, "image": "localhost/conuredb:test", "args": line.rpartition(" conuredb")[2].split(),
+                "env": [{"name": key, "value": value} for key, value in re.findall(r" -e (\w+)=(\S+)", line)],
+                "volumeMounts": [{"name": "token", "mountPath": re.search(r" -v conuredb-token:([^: ]+)", line)[1]}]}
+    create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "conuredb", "namespace": "default"}, "spec": {
+        "initContainers": [container("token", first)], "containers": [container("conuredb", run)],
+        "volumes": [{"name": "token", "emptyDir": {}}]}})
     address = wait("an address", lambda: get("--namespace=default", "pod", "conuredb")["status"]["podIP"])
     wait("the container", lambda: get("--namespace=default", "pod", "conuredb")["status"]["phase"] == "Running")
     rest = rest.replace("podman exec conuredb", "kubectl --namespace=default exec conuredb --")

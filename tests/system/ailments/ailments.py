@@ -251,8 +251,8 @@ WITHOUT_ROW = {
         seed_listed_twice seed_has_own_id seeds_have_same_id seeds_differ too_few_seeds first_seed_without_bootstrap
         first_seed_silent first_seed_waits member_silent node_has_data just_started members_file_unread
         listed_node_silent seed_excluded seed_silent seed_has_doubt seed_refuses certificate_flawed seed_needs_key
-        seed_needs_certificate seed_has_other_ca seed_tls_fails seeds_need_token join_failed join_refused
-        data_aside""",
+        seed_of_other_user seed_needs_certificate seed_has_other_ca seed_tls_fails seeds_need_token join_failed
+        join_refused data_aside""",
     "the node has no other member to send its clients to": "founding seed_is_rival still_a_member",
     "it concerns the whole cluster, so no node is better":
         "quorum_without_data awaits_token awaits_upgrade state_disputed",

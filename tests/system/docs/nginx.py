@@ -13,7 +13,7 @@ import subprocess
 import sys
 import unittest
 
-from support.lib.http_client import fetch, request
+from support.lib.http_client import bearer, fetch, request
 from support.lib.node import Node
 from support.lib.ports import free_port
 from support.lib.process import Process
@@ -39,6 +39,9 @@ class Recipe(unittest.TestCase):
     def setUp(self):
         self.node = self.enterContext(Node(BUILD, value_bytes_max=VALUE_BYTES))
 
+    def create_token(self):
+        return self.node.shell("token", "create", "admin", "--all")
+
     def start_proxy(self, target):
         """Returns its address."""
         recipe, = re.findall(r"```nginx\n(.*?)```", PAGE.read_text(), re.S)
@@ -48,11 +51,16 @@ class Recipe(unittest.TestCase):
         self.enterContext(nginx).wait_until("it serves", lambda: fetch(f"http://{address}/readyz"))
         return address
 
+    def test_client_without_token_is_not_local(self):
+        """This nginx runs as the node's user."""
+        self.assertEqual(request(self.start_proxy(self.node.http), "GET /kv/password")[0], 403)
+
     def test_interrupted_backup_fails(self):
+        token = self.create_token()
         proxy = self.start_proxy(self.node.http)
         for number in range(VALUES):
-            self.assertEqual(request(proxy, f"PUT /kv/{number}", body=os.urandom(VALUE_BYTES))[0], 200)
-        command = "curl", "-fsS", "--max-time", str(PATIENCE_S), f"http://{proxy}/backup"
+            self.assertEqual(request(proxy, f"PUT /kv/{number}", token, body=os.urandom(VALUE_BYTES))[0], 200)
+        command = "curl", "-fsS", "--max-time", str(PATIENCE_S), "--oauth2-bearer", token, f"http://{proxy}/backup"
         self.assertGreater(len(subprocess.check_output(command)), VALUES * VALUE_BYTES)
         with subprocess.Popen(command, stdout=subprocess.PIPE) as curl:
             self.assertTrue(curl.stdout.read(1))
@@ -61,14 +69,16 @@ class Recipe(unittest.TestCase):
         self.assertEqual(curl.returncode, CURL_PARTIAL_FILE)
 
     def test_key_is_not_rewritten(self):
-        self.assertEqual(request(self.start_proxy(self.node.http), "PUT /kv/a//b", body="value")[0], 200)
-        self.assertEqual(self.node.get("a//b"), "value")
+        token = self.create_token()
+        self.assertEqual(request(self.start_proxy(self.node.http), "PUT /kv/a//b", token, body="value")[0], 200)
+        self.assertEqual(self.node.shell("get", "a//b"), "value")
 
     def test_json_watch_is_not_held_back(self):
         body = json.dumps({"create_request": {"key": base64.b64encode(b"a").decode()}})
-        with self.node.urlopen(f"http://{self.start_proxy(self.node.etcd)}/v3/watch", body) as watch:
+        token, proxy = self.create_token(), self.start_proxy(self.node.etcd)
+        with self.node.urlopen(f"http://{proxy}/v3/watch", body, bearer(token)) as watch:
             self.assertTrue(json.loads(watch.readline())["result"]["created"])
-            self.node.put("a", "v" * 100000)  # nginx holds back only an event that exceeds its buffer
+            self.node.shell("put", "a", "v" * 100000)  # nginx holds back only an event that exceeds its buffer
             self.assertEqual(len(json.loads(watch.readline())["result"]["events"]), 1)
 
 

@@ -83,7 +83,8 @@ class Reload(unittest.TestCase):
             **dict.fromkeys(("data_dir", "backup_dir", "tls_cert", "cluster_key_file", "initial_token_file"), path)}
         of_fronts = {
             "tls_key": shutil.copy(private_key, f"{private_key}.copy"), "tls_client_ca": self.tls["tls_cert"],
-            "etcd_trust_client_ca": "true", "etcd_client_cert_auth": "false", "etcd_progress_interval": "7s",
+            "etcd_trust_client_ca": "true", "etcd_trust_local_users": "true", "etcd_client_cert_auth": "false",
+            "etcd_progress_interval": "7s",
             "audit": "writes", "barrier_timeout": "7s", "http_hosts": ["other"], "key_bytes_max": 7,
             "value_bytes_max": 7, "connections_max": 77, "http_processes": 2, "etcd_processes": 2}
         applied = [

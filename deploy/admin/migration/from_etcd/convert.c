@@ -383,6 +383,8 @@ static void put_network(struct conversion *conversion, const struct members *mem
               "create it once with conure-launch new-key, and copy it to all nodes");
     }
     bool has_mtls = clients.has_tls && put_tls(conversion, has_seeds);
+    if (!has_mtls && !(has_host(&clients) && is_remote(&clients)))
+        put(conversion, "listen-client-urls", "etcd_trust_local_users", "true");
     if (!has_mtls && is_remote(&clients))
         to_do(conversion, "listen-client-urls",
               "remote clients need TLS and a user or token; add \"insecure: true\" to admit them "

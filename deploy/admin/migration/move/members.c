@@ -161,9 +161,13 @@ const char *members_find_lockout(const struct config *config, bool has_users)
     if (!is_identified && config->initial_token_file[0])
         return "initial_token_file would lock out etcd's clients, which have no credentials" THEN
                "Remove it, or set etcd_trust_client_ca if they have certificates.";
-    if (config->insecure || config_is_loopback(config->etcd_address.host) ||
-        (is_identified && config->tls_cert[0]))
+    if (config->insecure || (is_identified && config->tls_cert[0]))
         return NULL;
+    if (config_is_loopback(config->etcd_address.host))
+        return is_identified || config->etcd_trust_local_users
+                   ? NULL
+                   : "clients that run as other users than root and the node would be refused" THEN
+                     "To admit them as etcd does, set etcd_trust_local_users: true on all nodes.";
     return "clients on other machines would be refused: they need TLS, and a user or a trusted "
            "certificate" THEN "To admit them as etcd does, set insecure: true on all nodes.";
 }
@@ -208,6 +212,6 @@ int members_give_token(const struct config *config, struct error *error)
     else
         printf("Token for the shell and the console: none is needed%s. Creating one would lock out "
                "etcd clients that have no credentials.\n",
-               config->insecure ? "" : " on the nodes' machines");
+               config->insecure ? "" : " for root on the nodes' machines");
     return 0;
 }

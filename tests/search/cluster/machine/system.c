@@ -127,6 +127,7 @@ CONSTANT(int, getpid, PROCESS_ID)
 CONSTANT(int, hello_check_process, 0) /* there are no file locks */
 CONSTANT(uint64_t, memory_limit_bytes, 1u << 30)
 CONSTANT(int, sandbox_enter, 0)
+CONSTANT(int, socket_owner_open, 0) /* a machine has one user */
 CONSTANT(int, setrlimit64, 0)
 CONSTANT(int, sigprocmask, 0)
 CONSTANT(int, inherit_shared_fd, running_process()->machine->shared_fd)
