@@ -26,7 +26,7 @@
 #define DATADIR_FOUNDING_PATH "raft/founding" /* raftd/members/founding.h */
 #define DATADIR_SEEDS_PATH "raft/seeds"       /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"
-#define DATADIR_ASIDE_PATH "run/data_aside"   /* deploy/admin/node/elsewhere.h */
+#define DATADIR_ASIDE_PATH "run/data_aside"   /* proto/contracts/aside_file.h */
 #define DATADIR_UNDONE_PATH "run/move_undone" /* the same */
 #define DATADIR_REFUSED_PATH "run/damaged"    /* damage has ended the last start of raftd */
 #define DATADIR_RESTORING_PATH "restoring"    /* see deploy/admin/node/staging.h */

@@ -12,7 +12,6 @@ x-node: &node
     CONURE_RAFT_ADDR: ":7001"
     CONURE_RAFT_ADVERTISE_ADDR: "{hostname}:7001"
     CONURE_SEEDS: http://node1:8081,http://node2:8081,http://node3:8081
-    CONURE_BOOTSTRAP_QUORUM: all # nodes that lost their volumes never create a second cluster
     CONURE_CLUSTER_KEY_FILE: /run/conuredb/key
     CONURE_INITIAL_TOKEN_FILE: /run/conuredb/token
     # With these two files, this only allows tokens without TLS. Set up TLS before publishing a port beyond loopback.

@@ -13,4 +13,3 @@ data_dir: /var/lib/conuredb
 #raft_addr: 10.0.0.1:7001
 #cluster_key_file: /etc/conuredb/cluster.key
 #seeds: [http://10.0.0.1:8081, http://10.0.0.2:8081, http://10.0.0.3:8081]
-#bootstrap_quorum: all

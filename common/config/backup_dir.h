@@ -4,6 +4,8 @@
 
 #include "common/config/config.h"
 
+#define BACKUP_DIR_MS_MAX 5000 /* then a command takes the volume for silent */
+
 /* Whether backup_dir exists, and its path has no link and stays on the volumes of / and of the data. It
  * is then safe to access. This call never waits for another volume. */
 bool backup_dir_is_local(const struct config *config, const char *data_dir);

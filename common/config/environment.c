@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -65,40 +66,63 @@ void environment_clear(void)
 
 /* ---- typos ---- */
 
-/* Those that Kubernetes sets for a Service, and those of the shell, the clients and the tests that
- * resemble a key. */
-static bool has_other_purpose(const char *name)
+/* Whether an element of `environ` is empty, was derived by Kubernetes from the name of a Service, or
+ * belongs to the shell and the clients. */
+static bool has_other_purpose(const char *entry)
 {
     static const char *const patterns[] = {
-        "*_PORT",        "*_PORT_*",           "*_SERVICE_HOST",    PREFIX "SEED",
-        PREFIX "KEEP",   PREFIX "TOKEN",       PREFIX "SERVER",     PREFIX "SETTINGS",
-        PREFIX "CACERT", PREFIX "CLIENT_CERT", PREFIX "CLIENT_KEY", PREFIX "SERVERS"};
+        "+([!=])=",
+        "*_@(PORT=*://|PORT_[0-9]|SERVICE_HOST=|SERVICE_PORT)*",
+        PREFIX "@(TOKEN|SERVER|SERVERS|SETTINGS|CACERT|CLIENT_CERT|CLIENT_KEY)=*"};
     for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
-        if (!fnmatch(patterns[i], name, 0))
+        if (!fnmatch(patterns[i], entry, FNM_EXTMATCH))
             return true;
     return false;
 }
 
-/* The key that the variable was probably meant for. NULL: there is none, or it is spelled correctly. */
-static const char *intended_key(const struct variable *variable)
+/* Whether `longer` is `name` with one more word, at its beginning or at its end. */
+static bool has_further_word(const char *longer, const char *name)
 {
-    struct variable lower = *variable;
-    for (char *at = lower.name; *at; at++)
-        *at = (char)tolower((unsigned char)*at);
-    const char *near = config_suggest(lower.name + strlen(PREFIX), config_key_names('_'));
-    return near && strcmp(variable_of(near).name, variable->name) != 0 ? near : NULL;
+    const char *first = strchr(longer, '_'), *last = strrchr(longer, '_');
+    return first && (!strcmp(first + 1, name) || (strlen(name) == (size_t)(last - longer) &&
+                                                  !strncmp(longer, name, strlen(name))));
 }
 
-void environment_warn(const char *program, FILE *into)
+/* As TLS_CERT_FILE or INITIAL_TOKEN does. A single word, such as DATA, says too little. */
+static bool differs_by_word(const char *name, const char *key_name)
+{
+    return has_further_word(name, key_name) || (strchr(name, '_') && has_further_word(key_name, name));
+}
+
+/* The key, or "config", that a name in lower case was probably meant for. NULL: there is none. */
+static const char *intended_key(const char *name)
+{
+    static const char *const file[] = {"config", NULL};
+    const char *const *lists[] = {config_key_names('_'), file};
+    const char *near = NULL;
+    for (size_t i = 0; i < 2 && !near; i++) {
+        near = config_suggest(name, lists[i]);
+        for (const char *const *key_name = lists[i]; *key_name && !near; key_name++)
+            near = differs_by_word(name, *key_name) ? *key_name : NULL;
+    }
+    return near;
+}
+
+int environment_check(struct error *error)
 {
     for (char **entry = environ; *entry; entry++) {
-        struct variable variable;
-        snprintf(variable.name, sizeof(variable.name), "%.*s", (int)strcspn(*entry, "="), *entry);
-        if (strncmp(variable.name, PREFIX, strlen(PREFIX)) != 0 || has_other_purpose(variable.name))
+        struct variable lower;
+        int length = (int)strcspn(*entry, "=");
+        snprintf(lower.name, sizeof(lower.name), "%.*s", length, *entry);
+        for (char *at = lower.name; *at; at++)
+            *at = (char)tolower((unsigned char)*at);
+        if (fnmatch("conure?(db)_*", lower.name, FNM_EXTMATCH) || environment_is_setting(*entry) ||
+            has_other_purpose(*entry))
             continue;
-        const char *key_name = intended_key(&variable);
+        const char *key_name = intended_key(strchr(lower.name, '_') + 1);
         if (key_name)
-            fprintf(into, "%s: warning: %s is ignored: did you mean %s?\n", program, variable.name,
-                    variable_of(key_name).name);
+            return error_set(error, -EINVAL, "unknown variable %.*s: did you mean %s?", length,
+                             *entry, variable_of(key_name).name);
     }
+    return 0;
 }

@@ -2,13 +2,11 @@
  * CONURE_CONFIG names the file. An empty variable counts as not set, because templates such as
  * Compose's "${NAME:-}" cannot omit one; for a list, it is the empty list.
  *
- * Other variables with this prefix are no error: Kubernetes sets some for each Service whose name
- * begins with "conure". */
+ * Another variable with this prefix is an error only if it resembles one of these. Applications have their
+ * own, and Kubernetes sets some for each Service whose name begins with "conure". */
 #pragma once
 
 #include "common/config/value.h"
-
-#include <stdio.h>
 
 /* The value for the key with this name, or for "config". NULL: not set, or empty. */
 const char *environment_get(const char *name);
@@ -18,5 +16,5 @@ int environment_read(struct config *config, struct error *error);
 bool environment_is_setting(const char *entry);
 /* Removes all of these variables, for a child that must use only its flags. */
 void environment_clear(void);
-/* Prints a line for each variable that is ignored, but resembles that of a key. */
-void environment_warn(const char *program, FILE *into);
+/* -EINVAL with a line if a variable resembles that of a key, because the node would run without it. */
+int environment_check(struct error *error);

@@ -139,8 +139,9 @@ int main(int argc, char **argv)
     }
     launch_program.purpose = describe_commands();
 
-    if (!command || command->usage)
-        environment_warn(launch_program.name, stderr);
+    struct error error = {""};
+    if ((!command || command->usage) && environment_check(&error))
+        config_exit(&launch_program, &error);
     if (!command) {
         const char *unknown = word < argc ? argv[word] : NULL;
         (void)config_load_or_exit(&config, unknown ? &client_program : &launch_program, argc, argv);

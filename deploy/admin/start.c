@@ -18,6 +18,7 @@
 #include "deploy/admin/reload.h"
 #include "deploy/launch/child.h"
 #include "httpd/http/capacity.h"
+#include "proto/contracts/aside_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -146,10 +147,11 @@ static int prepare(const struct config *config, int fds[KINDS_COUNT], int *ret_l
     snprintf(run_path, sizeof(run_path), "%s/" DATADIR_RUN_PATH, config->data_dir);
     if (busy && (busy != -EADDRINUSE || access(run_path, F_OK) < 0))
         return busy;
-    bool is_aside = elsewhere_is_aside(config); /* data_dir may be a relative path */
+    struct reason aside;
+    elsewhere_find_aside(config, &aside); /* data_dir may be a relative path */
     int code = enter_and_lock(config, ret_lock_fd, error);
-    if (!code)
-        code = elsewhere_note_aside(is_aside, error);
+    if (!code && (code = aside_file_write(&aside)))
+        return error_set_errno(error, code, "cannot write " DATADIR_ASIDE_PATH);
     if (!code && busy)
         code = open_ports_after_orphans(config, fds, error);
     return code ? code : staging_repair(error);

@@ -33,6 +33,8 @@
 
 #define BACKUP_FILE_HEADER_BYTES 16u
 #define BACKUP_RECORD_HEADER_BYTES 12u
+/* A log file of a continuous backup that has only its first block, and so no entries. */
+#define BACKUP_EMPTY_LOG_BYTES 48
 /* A longer body is damage. */
 #define BACKUP_BODY_BYTES_MAX (64u << 20)
 

@@ -7,6 +7,7 @@
 #include "common/file.h"
 #include "common/logger.h"
 #include "proto/contracts/applied_file.h"
+#include "proto/contracts/aside_file.h"
 #include "proto/contracts/follow_pipe.h"
 #include "proto/status/status.h"
 
@@ -298,6 +299,19 @@ static int start_without_log(struct consensus *consensus, struct error *error)
     return start_core(consensus, error);
 }
 
+/* With seeds, seeds.c decides. */
+static bool creates_cluster(const struct config *config)
+{
+    struct reason aside;
+    char quoted[sizeof(aside.text) + 64];
+    if (!config->bootstrap || config->seeds_count)
+        return false;
+    if (!aside_file_read(&aside))
+        return true;
+    logger_warning("joining", "reason=%s", logger_quoted(quoted, sizeof(quoted), aside.text));
+    return false;
+}
+
 int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index,
                               uint64_t stored_term, enum consensus_next *ret_next,
                               struct error *error)
@@ -321,8 +335,7 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
                    : add_remedy(-EBADMSG, error);
     uint64_t applied_index = code ? 0 : check_applied_file(consensus, stored_index);
     if (!code && consensus->phase == PHASE_NO_CLUSTER) {
-        const struct config *config = consensus->options.config;
-        if (!config->bootstrap || config->seeds_count) { /* seeds.c decides */
+        if (!creates_cluster(consensus->options.config)) {
             *ret_next = CONSENSUS_IDLE;
             return 0;
         }

@@ -304,9 +304,9 @@ void formation_decide(const struct formation_own *own, const struct seed_answer 
     uint32_t other = find_other_cluster(own, answers, "");
     if (other < config->seeds_count) {
         join_cluster(own, answers, other, ret_formation);
-    } else if (own->has_data_aside) {
+    } else if (own->aside) {
         ret_formation->has_doubt = true;
-        reason_set(&ret_formation->reason, BECAUSE(data_aside));
+        ret_formation->reason = *own->aside;
     } else if (config->bootstrap_needs_all ? must_wait_for_all(own, answers, ret_formation)
                                            : must_wait_for_majority(own, answers, ret_formation)) {
         return;

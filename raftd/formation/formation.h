@@ -2,14 +2,13 @@
  * seeds report about themselves. members/seeds.c collects the reports for a running node, and
  * deploy/admin/founder.c for the commands that create its data.
  *
- * Only the first seed of the list may create an empty cluster, and only if more than half of the
- * seeds (itself included) answer, none of them belongs to a cluster, and all of them have the same list.
- * Every other node joins. So nodes that start together, in any order and during a partition, never
- * create two clusters.
+ * Only the first seed of the list may create an empty cluster, and only if all seeds answer, none of them
+ * belongs to a cluster or has a doubt, and all of them have the same list. Every other node joins. So
+ * nodes that start together, in any order and during a partition, never create two clusters. A seed has a
+ * doubt if it knows a node with data, or has not heard from each node in members_file (census.h).
  *
- * But a majority of the seeds may have lost their disks while the others cannot be reached. So with
- * bootstrap_quorum: all, each seed must answer, and none may have a doubt. A seed has one if it knows a
- * node with data, or has not heard from each node in members_file (census.h).
+ * With bootstrap_quorum: majority, the answers of more than half of the seeds suffice. But these may have
+ * lost their disks while the others cannot be reached.
  *
  * Any node may found a cluster with data, and silent seeds do not delay it, because that usually
  * follows their loss. But it yields to a rival that it can see, until another node has joined it. */
@@ -40,7 +39,7 @@ struct formation_own {
     uint32_t voters;        /* of ORIGIN_RECOVER: in `cluster_id` */
     const char *cluster_id; /* empty: it belongs to none */
     bool is_empty;          /* as in struct seed_answer */
-    bool has_data_aside;    /* its former data lies beside data_dir, so it may only join */
+    const struct reason *aside; /* why it may only join (aside_file.h); NULL: it may also create */
     /* The seed that has belonged to a cluster with data since this node started; NULL: none. If most
      * disks are lost and the last member stops, the empty nodes must not create a new cluster. */
     const char *seen_member;

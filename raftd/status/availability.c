@@ -5,6 +5,7 @@
 #include "common/bus/waiting.h"
 #include "common/logger.h"
 #include "proto/contracts/applied_file.h"
+#include "proto/contracts/aside_file.h"
 #include "proto/contracts/revisions.h"
 #include "proto/message.h"
 #include "raftd/core/quorum.h"
@@ -27,6 +28,7 @@ struct availability {
     struct waiting_list fronts;
     struct loop_timer claim_timer; /* set while the node is claimed by another cluster */
     struct reason claim;
+    struct reason without_seeds; /* why such a node creates no cluster */
     uint64_t minority_since_ms; /* 0: there is a leader, or a majority can be reached */
     bool is_minority_logged;
     bool is_lost;            /* so many voters are empty that the others are no majority */
@@ -123,9 +125,10 @@ static void explain_waiting(const struct availability *availability,
             reason_set(&state->reason, BECAUSE(added));
         return;
     }
-    if (!cause)
-        cause = availability->options.config->seeds_count ? reason_set(&own, BECAUSE(asking_seeds))
-                                                          : reason_set(&own, BECAUSE(no_bootstrap));
+    if (!cause && availability->options.config->seeds_count)
+        cause = reason_set(&own, BECAUSE(asking_seeds));
+    else if (!cause)
+        cause = &availability->without_seeds;
     state->has_doubt = seeds_have_doubt(*availability->options.seeds);
     reason_set(&state->reason, cause->code,
                state->has_doubt ? sentence_cluster_may_exist : sentence_no_cluster, cause->text);
@@ -399,6 +402,8 @@ struct availability *availability_new(const struct availability_options *options
 {
     struct availability *availability = memory_new_zeroed(1, sizeof(*availability));
     availability->options = *options;
+    if (!options->config->bootstrap || !aside_file_read(&availability->without_seeds))
+        reason_set(&availability->without_seeds, BECAUSE(no_bootstrap));
     return availability;
 }
 

@@ -21,7 +21,7 @@ from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
-SEED = int(os.environ.get("CONURE_SEED", random.getrandbits(32)))
+SEED = int(os.environ.get("CONURE_TEST_SEED", random.getrandbits(32)))
 ALL = {"key": b"\0", "range_end": b"\0"}
 MIB = 1 << 20
 
@@ -223,5 +223,5 @@ class History(unittest.TestCase):
         self.assertEqual(len(events_from(node, last - 5, last)), 6)
 
 
-print(f"CONURE_SEED={SEED}", flush=True)
+print(f"CONURE_TEST_SEED={SEED}", flush=True)
 run_tests()

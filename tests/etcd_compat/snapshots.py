@@ -304,7 +304,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("--long", action="store_true", help="more and larger stores")
-    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.getrandbits(32)))
+    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", random.getrandbits(32)))
     options = parser.parse_args()
     if not shutil.which("etcd"):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")

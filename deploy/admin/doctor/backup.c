@@ -13,7 +13,6 @@
 
 #define SECTION "point-in-time.md"
 #define UNDER_WAY "a copy of the data is not complete yet" /* archive_fill_status */
-#define RESPONSE_MS_MAX 5000
 
 /* No cache answers statvfs. Returns false after a problem. */
 static bool responds(const char *path)
@@ -22,7 +21,7 @@ static bool responds(const char *path)
     pid_t pid = helper_start("conure-doctor", &fd);
     if (!pid)
         _exit(statvfs(path, &(struct statvfs){0}) != 0);
-    if (pid < 0 || helper_finish(pid, fd, RESPONSE_MS_MAX))
+    if (pid < 0 || helper_finish(pid, fd, BACKUP_DIR_MS_MAX))
         return true;
     finding_problem(SECTION,
                     "no backup is written: the volume of backup_dir %s does not respond" THEN

@@ -1,17 +1,24 @@
 #include "deploy/admin/node/elsewhere.h"
 
+#include "common/config/backup_dir.h"
 #include "common/config/places.h"
 #include "common/datadir.h"
 #include "common/file.h"
+#include "common/process/helper.h"
 #include "deploy/admin/node/invocation.h"
 #include "deploy/admin/node/staging.h"
+#include "proto/contracts/backup_file.h"
 #include "raftd/disk/hard_state.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <fstab.h>
 #include <glob.h>
+#include <libgen.h>
 #include <limits.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -105,7 +112,7 @@ int elsewhere_check(const struct config *config, struct error *error)
     return code ? code : check_place(config, "{state_dir}", false, error);
 }
 
-bool elsewhere_is_aside(const struct config *config)
+static bool is_moved_aside(const struct config *config)
 {
     char pattern[LIMIT_PATH_BYTES_MAX + 8];
     glob_t found = {0};
@@ -121,9 +128,64 @@ bool elsewhere_is_aside(const struct config *config)
     return is_aside;
 }
 
-int elsewhere_note_aside(bool is_aside, struct error *error)
+/* A node writes a backup even while it waits for a cluster, but its log then has no entries. */
+static bool has_entries(const char *log, const struct stat *status)
 {
-    (void)unlink(DATADIR_ASIDE_PATH);
-    int code = is_aside ? file_replace("elsewhere.note", DATADIR_ASIDE_PATH, "", 0) : 0;
-    return code ? error_set_errno(error, code, "cannot create " DATADIR_ASIDE_PATH) : 0;
+    return status->st_size > BACKUP_EMPTY_LOG_BYTES || fnmatch("*/log-+(0)", log, FNM_EXTMATCH);
+}
+
+/* Names the folder that was written last, of any node: those of a replaced machine may have other ids. */
+static void read_backup_dir(const struct config *config, struct reason *ret_reason)
+{
+    char folder[LIMIT_PATH_BYTES_MAX + NAME_MAX + 1] = "", flags[PATH_MAX + 16] = "with the flags of this node";
+    glob_t logs = {0};
+    time_t newest = 0;
+    if (chdir(config->backup_dir) || access(".", R_OK)) {
+        reason_set(ret_reason, BECAUSE(backup_unread), config->backup_dir, strerror(errno));
+        return;
+    }
+    (void)glob("*/log-[0-9]*", 0, NULL, &logs);
+    for (size_t i = 0; i < logs.gl_pathc; i++) {
+        char *log = logs.gl_pathv[i];
+        struct stat status;
+        if (stat(log, &status) || !has_entries(log, &status) || status.st_mtime < newest)
+            continue;
+        newest = status.st_mtime;
+        (void)snprintf(folder, sizeof(folder), "%s/%s", config->backup_dir, dirname(log));
+    }
+    globfree(&logs);
+    if (config->file[0])
+        (void)snprintf(flags, sizeof(flags), "--config %s", error_word(config->file));
+    if (folder[0])
+        reason_set(ret_reason, BECAUSE(backup_exists), error_word(folder), flags);
+}
+
+/* The volume may never respond, so another process reads it. */
+static void find_backup(const struct config *config, struct reason *ret_reason)
+{
+    int fd = -1;
+    pid_t pid = helper_start("conure-backup", &fd);
+    if (!pid) {
+        read_backup_dir(config, ret_reason);
+        _exit(write(HELPER_FD, ret_reason, sizeof(*ret_reason)) < 0);
+    }
+    if (pid < 0 || poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, BACKUP_DIR_MS_MAX) != 1 ||
+        read(fd, ret_reason, sizeof(*ret_reason)) != sizeof(*ret_reason))
+        reason_set(ret_reason, BECAUSE(backup_unread), config->backup_dir,
+                   pid < 0 ? strerror(-pid) : "its volume does not respond");
+    if (pid > 0 && !helper_finish(pid, fd, 0))
+        (void)kill(pid, SIGKILL);
+}
+
+void elsewhere_find_aside(const struct config *config, struct reason *ret_reason)
+{
+    struct hard_state state;
+    static const uint8_t no_cluster[sizeof(state.identity.cluster_id)];
+    *ret_reason = (struct reason){0};
+    if (is_moved_aside(config))
+        reason_set(ret_reason, BECAUSE(data_aside));
+    else if (config->backup_dir[0] &&
+             (hard_state_peek(&state, config->data_dir) ||
+              !memcmp(state.identity.cluster_id, no_cluster, sizeof(no_cluster))))
+        find_backup(config, ret_reason);
 }

@@ -29,7 +29,7 @@ from support.lib.timing import wait_for
 from system.clients import parallel_lists
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-SEED = int(os.environ.get("CONURE_SEED", random.randrange(1 << 32)))
+SEED = int(os.environ.get("CONURE_TEST_SEED", random.randrange(1 << 32)))
 SOURCES = pathlib.Path("/usr/share/gocode/src")
 MIB, VALUES = 1 << 20, 24  # more than the sockets and the front end hold
 LIST = prefix(b"a/")
@@ -40,7 +40,7 @@ def setUpModule():
     global GO_CLIENT
     if not shutil.which("go") or not (SOURCES / "go.etcd.io").exists():
         raise unittest.SkipTest("etcd's Go client is missing: sh deploy/packages.sh go")
-    print(f"CONURE_SEED={SEED}", flush=True)
+    print(f"CONURE_TEST_SEED={SEED}", flush=True)
     folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="conure-interruptions-")))
     source = pathlib.Path(__file__).with_suffix(".go").read_text()
     if not (SOURCES / "go.etcd.io/etcd/client/v3").exists():  # etcd 3.4

@@ -75,7 +75,7 @@ def run(etcd, cluster, options):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
-    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**9)),
+    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", random.randrange(10**9)),
                         help=f"of the first {LENGTH} steps; each further sequence has the next number")
     parser.add_argument("--steps", type=int, default=COVERING_STEPS)
     parser.add_argument("--shrink-seconds", type=float, default=20, help="for each kind of difference")

@@ -239,7 +239,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, epilog=f"The cases: {' '.join(CASES | STANDBY_CASES)}")
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("cases", nargs="*", default=["*"], help="names, or patterns such as '*-fence' (default: all)")
-    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**6)))
+    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", random.randrange(10**6)))
     parser.add_argument("--jobs", type=int, default=3, help="cases at a time (default: 3)")
     parser.add_argument("--ipv6", action="store_true", help="run all members and nodes on ::1")
     parser.add_argument("--no-standbys", dest="standbys", action="store_false", help="move with one copy")

@@ -18,7 +18,7 @@ METRICS = f"{CURL} localhost:8081/metrics"
 JOURNAL = "journalctl --quiet --no-pager --boot --unit conuredb"
 WRITERS_COUNT = 4
 
-chance = random.Random(os.environ.get("CONURE_SEED", "1"))
+chance = random.Random(os.environ.get("CONURE_TEST_SEED", "1"))
 acknowledged = {}  # the keys below keys/, with their values
 
 

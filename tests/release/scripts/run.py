@@ -73,7 +73,7 @@ def prepare(old, build, tests):
 
 def run(old, tests, log_name):
     """Returns meson's record for each name. The seed is fixed, so that the same cases fail in each run."""
-    environment = os.environ | {"CONURE_SEED": "1", "CK_TIMEOUT_MULTIPLIER": PATIENCE}
+    environment = os.environ | {"CONURE_TEST_SEED": "1", "CK_TIMEOUT_MULTIPLIER": PATIENCE}
     environment["PATH"] += "".join(f":{servers.FOLDER / folder}" for folder in ("usr/bin", "usr/sbin", "sbin"))
     del environment["CONURE_PREVIOUS"]
     records = []

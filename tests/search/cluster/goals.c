@@ -47,7 +47,7 @@ static struct {
     {"a compaction that moves pages"},
     {"a store that shrinks"},
     {"a store that is verified after a snapshot"},
-    {"the default bootstrap_quorum"},
+    {"bootstrap_quorum: majority"},
     {"a write over the quota"},
     {"a range delete of several keys"},
     {"a scan of several chunks"},

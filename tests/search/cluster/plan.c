@@ -106,8 +106,8 @@ void plan_write_config(unsigned node, const char *id)
     /* The first machines may all be gone when a replacement starts. */
     set(file, "seeds: [http://127.0.0.1:8000, http://127.0.0.1:8001, http://127.0.0.1:8002%s]",
         plan.kind == REPLACEMENTS && plan.nodes == 5 ? ", http://127.0.0.1:8003" : "");
-    if (plan.needs_all_seeds)
-        set(file, "bootstrap_quorum: all");
+    if (!plan.needs_all_seeds)
+        set(file, "bootstrap_quorum: majority");
     if (plan.quota_bytes)
         set(file, "quota: %lu", plan.quota_bytes);
     set(file, "http_processes: %u", machine_count_processes(&machines[node], HTTPD));

@@ -33,7 +33,7 @@ static void found_cluster(void)
     require_all_ready("their start");
     operator_set_up();
     if (!plan.needs_all_seeds)
-        goal_reach("the default bootstrap_quorum");
+        goal_reach("bootstrap_quorum: majority");
 }
 
 static void keep_one_node_broken(void)

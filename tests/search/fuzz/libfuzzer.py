@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs a libFuzzer target for a minute from a new seed, or from CONURE_SEED.
+"""Runs a libFuzzer target for a minute from a new seed, or from CONURE_TEST_SEED.
 
 usage: libfuzzer.py PROGRAM [FLAG...]
 
@@ -53,8 +53,8 @@ def main() -> None:
     corpus.mkdir(exist_ok=True)
     for number, data in enumerate(first_inputs(program.name.removeprefix("fuzz_"))):
         (corpus / f"first-{number}").write_bytes(data)
-    seed = os.environ.get("CONURE_SEED") or random.randrange(1, 1 << 31)
-    print(f"CONURE_SEED={seed}; to repeat a failure: {program} FILE", flush=True)
+    seed = os.environ.get("CONURE_TEST_SEED") or random.randrange(1, 1 << 31)
+    print(f"CONURE_TEST_SEED={seed}; to repeat a failure: {program} FILE", flush=True)
     os.execv(program, [str(program), f"-seed={seed}", "-max_total_time=60", "-max_len=2000", "-len_control=0",
                        "-timeout=120", "-error_exitcode=1",  # meson takes the default, 77, for a skip
                        f"-artifact_prefix={program}-", *sys.argv[2:], str(corpus)])

@@ -2,7 +2,7 @@
  * request and answer. No acknowledged write is lost, the history is linearizable, and the cluster
  * serves clients again soon after each fault.
  *
- * The seed is printed first and decides which fault hits which node (CONURE_SEED sets it). It does
+ * The seed is printed first and decides which fault hits which node (CONURE_TEST_SEED sets it). It does
  * not decide the timing of the machine. */
 #pragma once
 

@@ -63,9 +63,9 @@ static const char *launcher_of(const struct node *node)
 
 struct chance chance_new(void)
 {
-    const char *text = getenv("CONURE_SEED");
+    const char *text = getenv("CONURE_TEST_SEED");
     uint64_t seed = text ? strtoull(text, NULL, 10) : (uint64_t)time(NULL) * 1000 + now_ms() % 1000;
-    fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)seed);
+    fprintf(stderr, "CONURE_TEST_SEED=%llu\n", (unsigned long long)seed);
     return (struct chance){seed};
 }
 

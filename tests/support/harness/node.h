@@ -113,7 +113,7 @@ int node_launch_command(const struct node *node, const char *words, char *ret_ou
  * daemon's line passes through the launcher and can arrive after the response, so wait for it. */
 unsigned node_log_count(const struct node *node, const char *a, const char *b, const char *c);
 
-/* Random numbers from CONURE_SEED in the environment, or from a new seed. Prints the seed. */
+/* Random numbers from CONURE_TEST_SEED in the environment, or from a new seed. Prints the seed. */
 struct chance chance_new(void);
 
 /* Runs a shell command, writes its output and errors to the buffer, and returns the exit code. */

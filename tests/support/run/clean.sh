@@ -14,8 +14,8 @@ export LC_ALL=C.UTF-8 TZ=UTC TERM=xterm no_proxy="${no_proxy:+$no_proxy,}localho
 # The developer's settings file would send the shell's commands to a real cluster.
 export XDG_CONFIG_HOME="${TMPDIR:-/tmp}/conure-tests-config-$(id -u)"
 # Only the nightly setup of meson has new seeds.
-[ -z "$CONURE_NEW_SEEDS" ] || echo "CONURE_SEED=${CONURE_SEED:=$((RANDOM * 32768 + RANDOM + 1))}"
-export CONURE_SEED=${CONURE_SEED:-1}
+[ -z "$CONURE_NEW_SEEDS" ] || echo "CONURE_TEST_SEED=${CONURE_TEST_SEED:=$((RANDOM * 32768 + RANDOM + 1))}"
+export CONURE_TEST_SEED=${CONURE_TEST_SEED:-1}
 unset CONURE_NEW_SEEDS # the programs would take it for a misspelled CONURE_SEEDS
 trap : TERM # at a timeout, the test gets the signal too, and may still print its logs
 TIMEFORMAT='cpu_seconds: %U %S' # for results.py

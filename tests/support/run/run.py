@@ -99,8 +99,8 @@ def parse():
                              "passed on this machine, or else the last release)")
     options = parser.parse_args()
     options.parts = options.parts or QUICK
-    if (seed := os.environ.get("CONURE_SEED")) and not seed.isdecimal():
-        parser.error(f"CONURE_SEED: invalid value {seed!r}: use a number")
+    if (seed := os.environ.get("CONURE_TEST_SEED")) and not seed.isdecimal():
+        parser.error(f"CONURE_TEST_SEED: invalid value {seed!r}: use a number")
     return options
 
 
@@ -117,13 +117,13 @@ def main():
     if "lint" in options.parts:
         run("sh", "deploy/packages.sh", "git")  # a container may have the clone, but not the program
     head = changes.clean_head()
-    new_seed = os.environ.get("CONURE_SEED") or random.randrange(1, 10**9)
+    new_seed = os.environ.get("CONURE_TEST_SEED") or random.randrange(1, 10**9)
     for name in options.parts:
         part, stopwatch, base = PARTS[name], Stopwatch(), options.base or changes.find_base(name)
         if options.parts is ALL and part.concerns and not changes.touches(base, part.concerns.split()):
             lines.append(f"{name}: not run, because no change since {base[:8]} concerns it")
             continue
-        seed = [f"CONURE_SEED={new_seed}"] if name in NIGHTLY else []
+        seed = [f"CONURE_TEST_SEED={new_seed}"] if name in NIGHTLY else []
         print("====", name, *seed, flush=True)
         found = run_part(name, part, [f"CONURE_BASE={base or ''}", *seed])
         tests += found

@@ -16,7 +16,7 @@ import parts
 import results
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-UNUSUAL = ("umask 077; exec env --ignore-signal=INT,QUIT --block-signal=TERM -u CI -u CONURE_SEED TZ=JST-9 "
+UNUSUAL = ("umask 077; exec env --ignore-signal=INT,QUIT --block-signal=TERM -u CI -u CONURE_TEST_SEED TZ=JST-9 "
            "XDG_CACHE_HOME=$PWD/build-cache http_proxy=x sh deploy/test.sh")
 PROJECT = """project('conuredb')
 add_test_setup('default', exe_wrapper: find_program('tests/support/run/clean.sh'))
@@ -74,7 +74,7 @@ class Project(unittest.TestCase):
 
 class Run(Project):
     def test_environment_is_reset(self):
-        self.define(variables='[ "$(umask) $(date +%Z) $http_proxy $CONURE_SEED" = "0022 UTC  1" ]',
+        self.define(variables='[ "$(umask) $(date +%Z) $http_proxy $CONURE_TEST_SEED" = "0022 UTC  1" ]',
                     signals="env --list-signal-handling true 2>&1 | cmp - /dev/null")
         output = self.output(0)
         self.assertTrue(output.endswith("\n3 passed, 0 failed, 0 skipped\n"), output)
@@ -107,8 +107,8 @@ class Run(Project):
         self.assertIn("-Werror", self.output(1))
 
     def test_nightly_part_prints_its_new_seed(self):
-        self.define(a="echo skipped: $CONURE_SEED")
-        self.assertRegex(self.output(0, "--only long"), r"CONURE_SEED=(?!1\n)(\d+)\n    passed with skips: a: \1\n")
+        self.define(a="echo skipped: $CONURE_TEST_SEED")
+        self.assertRegex(self.output(0, "--only long"), r"CONURE_TEST_SEED=(?!1\n)(\d+)\n    passed with skips: a: \1\n")
 
     def test_repeated_option_adds_parts(self):
         self.define()

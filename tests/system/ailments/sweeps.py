@@ -98,7 +98,7 @@ def run(kind, options):
         print(f"skipped: no {', '.join(missing)}")
         return SKIPPED
     version = output_of("etcd" if is_etcd else f"{server}/conure-launch", "--version").splitlines()[0]
-    print(f"{version}, CONURE_SEED={options.seed}", flush=True)
+    print(f"{version}, CONURE_TEST_SEED={options.seed}", flush=True)
     if options.save:
         options.save.parent.mkdir(parents=True, exist_ok=True)
     parent = pathlib.Path(tempfile.mkdtemp(prefix="conure-sweep-"))
@@ -131,7 +131,7 @@ def main(kind):
     command.add_argument("patterns", nargs="*", default=["*"], metavar="CELL",
                          help=f"with wildcards; the cells are {', '.join(kind.cells)}")
     command.add_argument("--jobs", type=int, default=9, help="cells that run side by side")
-    command.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", 1), help="default: CONURE_SEED or 1")
+    command.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", 1), help="default: CONURE_TEST_SEED or 1")
     command.add_argument("--save", type=pathlib.Path, metavar="FILE", help="write the results as JSON")
     command.add_argument("--keep", action="store_true", help="keep the logs also after a success")
     command = commands.add_parser("table", help="print saved results side by side")

@@ -271,8 +271,8 @@ class Parsers(Case):
     PIECES = [*"ab \t\n\\\"'#=:,!-[{&*é😀", "no", "007", "1.10", "null", "\\n", "\\u00e9", "\\\n"]
 
     def setUp(self):
-        seed = int(os.environ.get("CONURE_SEED", "1"))
-        print(f"CONURE_SEED={seed}")
+        seed = int(os.environ.get("CONURE_TEST_SEED", "1"))
+        print(f"CONURE_TEST_SEED={seed}")
         self.random = random.Random(seed)
         self.files = range(int(os.environ.get("CONURE_FILES", "15")))
 

@@ -25,7 +25,7 @@ from support.lib.node import Node
 from support.lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-SEED = int(os.environ.get("CONURE_SEED", random.randrange(1 << 32)))
+SEED = int(os.environ.get("CONURE_TEST_SEED", random.randrange(1 << 32)))
 
 
 def bytes_of(line, name):
@@ -95,7 +95,7 @@ class Case(unittest.TestCase):
 
     def check(self, now, old, prefix=b"", delimiter=b"/", depth=3, limit=20, token=None, **moment):
         query = dict(prefix=prefix, delimiter=delimiter, depth=depth, limit=limit, **moment)
-        why = f"CONURE_SEED={SEED} {query}"
+        why = f"CONURE_TEST_SEED={SEED} {query}"
         keys = {key for key in [*now, *(old or ())] if key.startswith(prefix)}
         members, parents = collections.defaultdict(set), {}
         for key in keys:
@@ -156,7 +156,7 @@ class Sums(Case):
                 wanted = [row for row in wanted if "key" in row or any(key.startswith(row["folder"]) for key in loose)]
             wanted += [row for row in self.usage(**query)[0] if "folder" in row and row not in wanted]
             *rows, last = self.du(prefix, f"--depth={depth}")
-            self.assertCountEqual(rows, wanted, f"CONURE_SEED={SEED} {query}")
+            self.assertCountEqual(rows, wanted, f"CONURE_TEST_SEED={SEED} {query}")
             self.assertEqual((last["total"], last["other"]), (total["total"], {"keys": 0, "bytes": 0}))
 
     def test_random_keys_agree_with_an_export(self):

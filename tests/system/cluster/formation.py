@@ -6,6 +6,7 @@ usage: formation.py BUILD [CLASS[.CASE]]
 import json
 import os
 import pathlib
+import re
 import shutil
 import socket
 import ssl
@@ -88,7 +89,7 @@ def replace(path, text):
 
 class Bootstrap(Case):
     def form(self, count, seeds, **settings):
-        nodes = self.nodes(count, seeds, bootstrap_quorum="all", has_key=True, **settings)
+        nodes = self.nodes(count, seeds, has_key=True, **settings)
         self.start(*nodes)
         self.cluster.wait_until_healthy()
         wait_for("a write", lambda: nodes[self.cluster.leader()].put("precious", "data"))
@@ -131,7 +132,7 @@ class Bootstrap(Case):
 
     def test_clients_with_the_initial_token_get_the_reason(self):
         token = new_secret(BUILD, "token", pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "token")
-        a, b = self.nodes(2, 2, bootstrap_quorum="all", has_key=True, initial_token_file=token)
+        a, b = self.nodes(2, 2, has_key=True, initial_token_file=token)
         self.token = token.read_text().strip()
         self.expect_outage(a.spawn(), f"no answer from {b.url}", "conure-launch recover")
 
@@ -163,7 +164,7 @@ class Bootstrap(Case):
         self.expect_outage(a.spawn(), "n4 has the data of a cluster")
 
     def test_a_request_about_a_node_does_not_show_that_it_is_empty(self):
-        a, b = self.nodes(2, 1, bootstrap_quorum="all", members_file=self.members_file(2))
+        a, b = self.nodes(2, 1, members_file=self.members_file(2))
         self.expect_outage(a.spawn(), "members_file lists n1")
         with self.assertRaises(urllib.error.HTTPError) as refusal:
             a.ask("POST", "/join", json.dumps({"ID": b.name, "RaftAddr": b.raft}))
@@ -205,6 +206,85 @@ class Bootstrap(Case):
         self.assertEqual(restore.child.wait(PATIENCE_S), 0)
         a.start()
         self.expect_data(nodes)
+
+
+class Elsewhere(Case):
+    """The data of an empty node is in its continuous backup, or beside its data_dir."""
+
+    def setUp(self):
+        self.backups = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(suffix=" [x]")))
+
+    def fill(self, nodes):
+        self.start(*nodes)
+        self.cluster.wait_until_healthy()
+        nodes[0].put("precious", "data")
+        for node in nodes:
+            node.wait_until("it has the write", lambda: node.admin_get("/kv/precious?stale=true") == "data")
+        wait_for("a backup", lambda: list(self.backups.glob("*/base-*[0-9]")))
+        stop_all(nodes)
+
+    def follow_advice(self, node):
+        self.expect_outage(node, "a continuous backup exists")
+        command = re.search(r"run: (conure-launch restore .*)\. For", node.status()["unavailable_reason"])[1]
+        wipe(node)
+        output_of("sh", "-c", f"{BUILD}/{command}")
+        node.spawn()
+
+    def test_one_node_without_seeds(self):
+        node, = nodes = self.nodes(1, 0, backup_dir=self.backups)
+        self.fill(nodes)
+        wipe(node)
+        self.expect_outage(node.spawn(), "a continuous backup exists")
+        node.stop()
+        node.log.unlink()
+        self.follow_advice(node.spawn())  # its own new backup is empty, and does not count
+        self.assertEqual(node.wait_until_ready().get("precious"), "data")
+
+    def test_only_the_last_seed_has_a_backup(self):
+        a, b, c = nodes = self.nodes(3, 3)
+        c.settings["backup_dir"] = self.backups
+        self.fill(nodes)
+        wipe(*nodes)
+        for node in nodes:
+            node.spawn()
+        self.expect_outage(a, f"the seed {c.url} cannot rule out")
+        self.follow_advice(c)
+        for node in nodes:
+            node.wait_until("the old data", lambda: node.admin_get("/kv/precious?stale=true") == "data")
+        self.assertNotIn("cluster_created", a.output())
+
+    def test_backups_delay_neither_a_new_cluster_nor_a_replaced_disk(self):
+        a, b, c = nodes = self.nodes(3, 3, backup_dir=self.backups)
+        for node in a.spawn(), b.spawn():
+            self.expect_log(node, "backup_copy_written")
+        stop_all(nodes)
+        self.fill(nodes)
+        wipe(a)
+        self.start(*nodes)
+        self.assertEqual(a.ask("GET", "/kv/precious"), "data")
+
+    def test_volume_is_missing(self):
+        node, = self.nodes(1, 0, backup_dir=self.backups / "volume")
+        self.expect_outage(node.spawn(), "cannot be read (No such file or directory)")
+        node.stop()
+        (self.backups / "volume").mkdir()
+        node.start()
+
+    def test_data_of_a_node_without_seeds_was_moved_aside(self):
+        node, = self.nodes(1, 0)
+        node.start().stop()
+        aside = node.data.rename(f"{node.data}.old")
+        self.expect_outage(node.spawn(), "the former data of this node is in a folder *.old*")
+        node.stop()
+        aside.rename(f"{node.data}.kept")
+        node.start()
+
+    def test_misspelled_variable(self):
+        node = Node(BUILD, environment={"CONURE_SEED": "http://127.0.0.1:1"})
+        self.addCleanup(node.close)
+        self.assertEqual(node.spawn().child.wait(PATIENCE_S), 2)
+        self.assertEqual(node.output(), "conure-launch: unknown variable CONURE_SEED: did you mean CONURE_SEEDS?\n")
+        self.assertFalse(node.data.exists())
 
 
 class Seeds(Case):

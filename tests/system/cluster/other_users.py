@@ -186,9 +186,9 @@ class Peers(Case):
         intruder = self.node_of(OTHER, "--bootstrap=false", "--insecure", name=member.name, host=host,
                                 ports=cluster.ports).spawn()
         leader.wait_until("the refusal", lambda: "run as different users" in leader.output())
-        joined = subprocess.run([f"{self.build}/conure-repl", f"--data-dir={leader.data}", "join", "new", member.raft],
-                                capture_output=True, text=True)
-        self.assertIn("run as different users", joined.stderr)
+        status, text = ask(0, leader.http, "POST /join", json.dumps({"ID": member.name, "RaftAddr": member.raft}))
+        self.assertEqual(status, 409)
+        self.assertIn("run as different users", text)
         self.assertEqual(intruder.status()["keys"], 0)
 
     def test_other_user_cannot_add_a_node_to_a_cluster(self):

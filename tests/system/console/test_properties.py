@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs properties.js in the browser, on the source files of the console. CONURE_SEED repeats a run."""
+"""Runs properties.js in the browser, on the source files of the console. CONURE_TEST_SEED repeats a run."""
 
 import http.server
 import os
@@ -43,7 +43,7 @@ class PropertiesTest(unittest.TestCase):
             f"import('/properties.js').then(module => module.{call}).catch(error => [error.stack]).then(arguments[0])")
 
     def test_properties_hold_for_random_input(self):
-        seed = int(os.environ.get("CONURE_SEED", random.getrandbits(31)))
+        seed = int(os.environ.get("CONURE_TEST_SEED", random.getrandbits(31)))
         print(f"seed {seed}", flush=True)
         self.assertEqual(self.failures(f"check({seed}, {ROUNDS})"), [])
 

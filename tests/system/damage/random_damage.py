@@ -2,7 +2,7 @@
 """Damages the files of a cluster under load, once for each case. No client may get a wrong value, each backup
 must fail or restore exactly, and the cluster must return to three good copies.
 
-The test only starts the scrub, which would otherwise take a day to come. CONURE_SEED chooses the damage.
+The test only starts the scrub, which would otherwise take a day to come. CONURE_TEST_SEED chooses the damage.
 
 usage: random_damage.py BUILD CASES
 """
@@ -25,7 +25,7 @@ from support.lib.process import frozen
 from support.lib.timing import wait_for
 
 BUILD, CASES = sys.argv[1], int(sys.argv[2])
-SEED = int(os.environ.get("CONURE_SEED", "1"))
+SEED = int(os.environ.get("CONURE_TEST_SEED", "1"))
 KINDS = ["keys", "value", "history", "free map", "log", "branch", "meta"]
 WAYS = ["flipped bit", "zeroed page", "misplaced page", "lost write"]
 KEYS = [f"k/{number:04}" for number in range(400)]
@@ -226,7 +226,7 @@ def run_case(cluster, clients, kind, way, chance, earlier):
 
 
 def main():
-    print(f"CONURE_SEED={SEED}")
+    print(f"CONURE_TEST_SEED={SEED}")
     chance, earlier, repaired = random.Random(SEED), {}, collections.Counter()
     kinds, ways = itertools.cycle(KINDS), itertools.cycle(chance.sample(WAYS, len(WAYS)))
     with Cluster(BUILD, follower_mode="forward", history="8MiB") as cluster:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Salvages seeded stores with random damage. No key may get a value that it has never had, and each missing
-or outdated key must lie in a range that the report names. CONURE_SEED is the first seed.
+or outdated key must lie in a range that the report names. CONURE_TEST_SEED is the first seed.
 
 usage: random_salvage.py BUILD STORES DAMAGED_COPIES_OF_EACH
 """
@@ -18,7 +18,7 @@ from support.lib.http_client import bearer, exchange, request
 from support.lib.node import Node
 
 BUILD, STORES, DAMAGED_COPIES = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-FIRST_SEED = int(os.environ.get("CONURE_SEED", "1"))
+FIRST_SEED = int(os.environ.get("CONURE_TEST_SEED", "1"))
 KINDS = ["keys"] * 4 + ["system"] * 2 + ["branch", "value", "history", "meta", "free map", "log", "end of the log"]
 
 
@@ -159,7 +159,7 @@ def run_seed(seed, outcomes):
             copy, target = (Node(BUILD, name=name, folder=source.folder) for name in ("copy", "target"))
             shutil.copytree(source.data, copy.data, symlinks=True, ignore=shutil.ignore_patterns(
                 "*.sock", "*.ipc", "ballast", "next.log"))
-            print(f"CONURE_SEED={seed}: {', '.join(damage(copy, chance, earlier))}", end=": ", flush=True)
+            print(f"CONURE_TEST_SEED={seed}: {', '.join(damage(copy, chance, earlier))}", end=": ", flush=True)
             result = Salvaged(target, copy.data)
             outcome = check_keys(result, writer)
             outcomes[outcome] += 1

@@ -92,7 +92,7 @@ class Reload(unittest.TestCase):
             ({"raftd"}, {"bootstrap": "false", "heartbeat_interval": "70ms", "scrub_interval": "7d",
                          "remove_dead_after": "7m",
                          "raft_addr": self.unused, "tls_ca": self.tls["tls_cert"], "members_file": members}),
-            ({"raftd", *FRONTS}, {"election_timeout": "2s", "bootstrap_quorum": "all"}),
+            ({"raftd", *FRONTS}, {"election_timeout": "2s", "bootstrap_quorum": "majority"}),
             (FRONTS, of_fronts)]
         flags = re.findall(r"^  --(\w[\w-]*)", output_of(LAUNCH, "--help"), re.M)
         self.assertEqual({flag.replace("-", "_") for flag in flags} - {"config", "help", "version"},

@@ -127,7 +127,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("target", help="a build folder, an etcd program, or a history.pickle to validate again")
     parser.add_argument("--seconds", type=float, default=0, help="run at least so long (default: each fault once)")
-    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**9)))
+    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", random.randrange(10**9)))
     parser.add_argument("--fault", action="append", help="inject only these faults, before a node is removed")
     parser.add_argument("--patience", type=float, default=120, help="seconds to wait for a condition (default 120)")
     parser.add_argument("--loopback", action="store_true", help="use no network namespaces, and skip partitions")

@@ -38,16 +38,6 @@ static void use_file(const char *text)
     setenv("CONURE_CONFIG", path, 1);
 }
 
-static const char *warnings(void)
-{
-    static char text[1024];
-    text[0] = '\0';
-    FILE *into = fmemopen(text, sizeof(text), "w");
-    environment_warn("test", into);
-    ck_assert(!fclose(into));
-    return text;
-}
-
 START_TEST(test_environment_is_between_file_and_flags)
 {
     use_file("node_id: file\nhistory: 1KiB\nseeds: [http://a:1]\n");
@@ -81,7 +71,7 @@ START_TEST(test_environment_has_every_key)
         setenv(name, bad, 1);
         ck_assert_int_eq(load(NULL), -EINVAL);
         ck_assert_msg(strstr(error.text, name) == error.text, "%s", error.text);
-        ck_assert_str_eq(warnings(), "");
+        ck_assert_int_eq(environment_check(&error), 0);
         environment_clear();
         ck_assert(!getenv(name) && !getenv("CONURE_CONFIG"));
         use_file("");
@@ -98,8 +88,8 @@ START_TEST(test_environment_of_other_programs_does_no_harm)
     static const char *const own[] = {
         "BENCH",   "BIN",      "DOWNLOADS", "FAULT",       "FENCE",      "KEEP",
         "LOG",     "NIGHTLY",  "NUMBER",    "PREVIOUS",    "RESTARTS",   "SANDBOX",
-        "SEED",    "TOKEN",    "SHARED_FD", "FILES",       "TEST_DATA",  "SERVER",
-        "SERVERS", "SETTINGS", "CACERT",    "CLIENT_CERT", "CLIENT_KEY", "NEW"};
+        "TEST_SEED", "TOKEN",    "SHARED_FD", "FILES",       "TEST_DATA",  "SERVER",
+        "SERVERS", "SETTINGS", "CACERT",    "CLIENT_CERT", "CLIENT_KEY", "NEW", "VERSION", "URL", "PASSWORD", "IMAGE_TAG"};
     static struct config before;
     char name[64];
     use_file("");
@@ -116,10 +106,38 @@ START_TEST(test_environment_of_other_programs_does_no_harm)
     }
     ck_assert_int_eq(load(NULL), 0);
     ck_assert_mem_eq(&config, &before, sizeof(config));
-    ck_assert_str_eq(warnings(), "");
-    setenv("CONURE_NODEID", "secret", 1);
-    ck_assert_str_eq(warnings(),
-                     "test: warning: CONURE_NODEID is ignored: did you mean CONURE_NODE_ID?\n");
+    ck_assert_msg(!environment_check(&error), "%s", error.text);
+}
+END_TEST
+
+START_TEST(test_environment_with_a_typo_is_refused)
+{
+    static const char *const rows[][2] = {
+        {"CONURE_SEED", "SEEDS"},
+        {"CONURE_seeds", "SEEDS"},
+        {"conure_seeds", "SEEDS"},
+        {"CONUREDB_SEEDS", "SEEDS"},
+        {"CONURE_SEEDS_LIST", "SEEDS"},
+        {"CONURE_NODEID", "NODE_ID"},
+        {"CONURE_HTTP_PORT", "HTTP_ADDR"},
+        {"CONURE_INITIAL_TOKENFILE", "INITIAL_TOKEN_FILE"},
+        {"CONURE_INITIAL_TOKEN", "INITIAL_TOKEN_FILE"},
+        {"CONURE_TOKEN_FILE", "INITIAL_TOKEN_FILE"},
+        {"CONURE_CLUSTER_KEY", "CLUSTER_KEY_FILE"},
+        {"CONURE_TLS_CERT_FILE", "TLS_CERT"},
+        {"CONURE_CONF", "CONFIG"},
+        {"CONURE_CONFIG_FILE", "CONFIG"},
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        char expected[128];
+        snprintf(expected, sizeof(expected), "unknown variable %s: did you mean CONURE_%s?",
+                 rows[i][0], rows[i][1]);
+        setenv(rows[i][0], "secret=", 1);
+        ck_assert_msg(environment_check(&error) == -EINVAL, "%s", rows[i][0]);
+        ck_assert_str_eq(error.text, expected);
+        setenv(rows[i][0], "", 1);
+        ck_assert_int_eq(environment_check(&error), 0);
+    }
 }
 END_TEST
 
@@ -145,5 +163,5 @@ START_TEST(test_hostname_is_replaced_in_names_and_addresses)
 END_TEST
 
 UNIT_MAIN("environment", test_environment_is_between_file_and_flags, test_environment_has_every_key,
-          test_environment_of_other_programs_does_no_harm,
+          test_environment_of_other_programs_does_no_harm, test_environment_with_a_typo_is_refused,
           test_hostname_is_replaced_in_names_and_addresses)

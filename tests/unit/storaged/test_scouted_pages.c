@@ -1,6 +1,6 @@
 /* Scouts agree with their work. Each trial sends a random command or read to a store of which no page is
  * cached, and counts two kinds of pages: those for which the event loop has waited, because no scout had
- * named them, and those that were fetched but not read. CONURE_SEED=0 chooses a new seed. */
+ * named them, and those that were fetched but not read. CONURE_TEST_SEED=0 chooses a new seed. */
 #include "tests/unit/storaged/scouted_store.h"
 
 /* ---- commands for keys ---- */
@@ -533,10 +533,10 @@ static bool is_within_bounds(struct kind *kind)
 
 static void seed(void)
 {
-    const char *text = getenv("CONURE_SEED");
+    const char *text = getenv("CONURE_TEST_SEED");
     random_state = text ? strtoull(text, NULL, 10) : 1;
     random_state = random_state ? random_state : clock_wall_ms();
-    (void)fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)random_state);
+    (void)fprintf(stderr, "CONURE_TEST_SEED=%llu\n", (unsigned long long)random_state);
 }
 
 static void compare_all(bool has_history)

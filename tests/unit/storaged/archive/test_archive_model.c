@@ -7,7 +7,7 @@
  *   ambiguous   only near a wrong clock, and the named range contains the state
  *   outside     only if the node was not up to date then, or near a wrong clock
  *
- * CONURE_SEED=N begins with that run. */
+ * CONURE_TEST_SEED=N begins with that run. */
 #include "tests/unit/storaged/archive/archive_node.h"
 
 #include "tests/support/lib/chance.h"
@@ -505,7 +505,7 @@ static void check_at(int64_t time_ms)
     const char *fault = check_verdict(time_ms, code, &result);
     if (fault)
         print_log();
-    ck_assert_msg(!fault, "CONURE_SEED=%llu, release %d, at %lld: %s (%llu to %llu)",
+    ck_assert_msg(!fault, "CONURE_TEST_SEED=%llu, release %d, at %lld: %s (%llu to %llu)",
                   (unsigned long long)world.seed, (int)world.release,
                   (long long)(time_ms - BEGIN_MS), fault, (unsigned long long)result.earliest,
                   (unsigned long long)result.latest);
@@ -532,13 +532,13 @@ static void run_seed(uint64_t seed)
 START_TEST(test_archive_verdicts_match_the_true_times)
 {
     static struct file_layer layer;
-    const char *chosen = getenv("CONURE_SEED");
+    const char *chosen = getenv("CONURE_TEST_SEED");
     bool is_nightly = getenv("CONURE_NIGHTLY");
     uint64_t first = chosen ? strtoull(chosen, NULL, 10) : timing_now_us(CLOCK_REALTIME);
     layer = file_layer_system;
     layer.sync = layer.sync_full = count_sync;
     file_layer = &layer;
-    (void)fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)first);
+    (void)fprintf(stderr, "CONURE_TEST_SEED=%llu\n", (unsigned long long)first);
     for (uint64_t seed = first; seed < first + (is_nightly ? 1500 : 120); seed++)
         run_seed(seed);
     printf("%u states (%u of another time, with a warning), %u outside, %u ambiguous\n",

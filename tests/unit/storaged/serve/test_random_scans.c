@@ -226,9 +226,9 @@ static void act(void)
 START_TEST(test_each_valid_scan_message_gets_a_reply)
 {
     struct buffer data = {0};
-    const char *seed = getenv("CONURE_SEED");
+    const char *seed = getenv("CONURE_TEST_SEED");
     chance.state = seed ? strtoull(seed, NULL, 10) : 1;
-    (void)fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)chance.state);
+    (void)fprintf(stderr, "CONURE_TEST_SEED=%llu\n", (unsigned long long)chance.state);
     caller_open(&caller);
     store = caller_store(&caller);
     caller.harness.storaged.readers.has_proposer = true;

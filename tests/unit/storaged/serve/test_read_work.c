@@ -1,7 +1,7 @@
 /* Searches for expensive reads. Each call combines random extremes of its parameters, on a store with
  * whatever makes reads expensive. The test fails if one step of storaged exceeds the bound of its call
  * (storaged/README.md), or if a call gets too many steps. The linker passes storaged's accesses to pages,
- * changes and keys through the counters below. CONURE_SEED=0 chooses a new seed. */
+ * changes and keys through the counters below. CONURE_TEST_SEED=0 chooses a new seed. */
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/commands/lease.h"
@@ -588,9 +588,9 @@ static void search(size_t key_bytes, unsigned keys)
     static void (*const tries[])(void) = {
         try_gets, try_watch,   try_watch,   try_watch,  try_range,     try_list, try_list,
         try_list, try_records, try_records, try_leases, try_lock_wait, try_usage};
-    random_state = number_of("CONURE_SEED", 54);
+    random_state = number_of("CONURE_TEST_SEED", 54);
     random_state = random_state ? random_state : clock_wall_ms();
-    (void)fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)random_state);
+    (void)fprintf(stderr, "CONURE_TEST_SEED=%llu\n", (unsigned long long)random_state);
     open_world(key_bytes, keys);
     for (uint64_t i = number_of("CONURE_TRIES", 200); i > 0; i--)
         tries[random_next() % (sizeof(tries) / sizeof(*tries))]();

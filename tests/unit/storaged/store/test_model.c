@@ -1,6 +1,6 @@
 /* Compares the store with a sorted array during random histories of conditional puts and deletes,
  * with checkpoints in parallel, restarts and open views. After each entry, the result is compared
- * and the tree is verified in memory. The seed is printed first; CONURE_SEED selects another
+ * and the tree is verified in memory. The seed is printed first; CONURE_TEST_SEED selects another
  * one, and 0 a new one. CONURE_MODEL_ENTRIES is the length of the long history, and
  * CONURE_MODEL_HISTORIES the number of short ones. */
 #include "tests/unit/storaged/fixture.h"
@@ -311,10 +311,10 @@ static uint64_t number_from(const char *name, uint64_t otherwise)
 /* Sets the seed, and returns the number in this variable. */
 static uint64_t begin(const char *variable, uint64_t otherwise)
 {
-    uint64_t seed = number_from("CONURE_SEED", 1), count = number_from(variable, otherwise);
+    uint64_t seed = number_from("CONURE_TEST_SEED", 1), count = number_from(variable, otherwise);
     if (seed == 0)
         seed = entropy_number();
-    fprintf(stderr, "replay: CONURE_SEED=%llu %s=%llu\n", (unsigned long long)seed, variable,
+    fprintf(stderr, "replay: CONURE_TEST_SEED=%llu %s=%llu\n", (unsigned long long)seed, variable,
             (unsigned long long)count);
     random_state = seed * 0x9E3779B97F4A7C15ull | 1;
     ck_assert_uint_gt(count, 0);
