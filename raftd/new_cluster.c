@@ -43,8 +43,7 @@ static int read_founders(const char *path, struct founders *ret, struct error *e
 {
     size_t length;
     int code = file_read_whole("founders.read", path, ret, sizeof(*ret), &length);
-    if (code || length != sizeof(*ret) || !ret->count || ret->count > ret->awaited ||
-        ret->awaited > LIMIT_SEEDS_MAX)
+    if (code || length != sizeof(*ret) || !ret->count || ret->count > LIMIT_SEEDS_MAX)
         return error_set(error, -EINVAL, "--founders: %s was not written by this release", path);
     return 0;
 }
@@ -87,7 +86,7 @@ static int found_together(const struct founders *founders, struct hard_state *st
         return error_set(error, -EINVAL, "--founders: %s is none of them", state->identity.node_id);
     if (!membership_fits(membership))
         return error_set(error, -EINVAL, "the names and addresses of the nodes are too long");
-    int code = arrivals_expect(founders->awaited);
+    int code = arrivals_expect(founders->count);
     return code ? error_set_errno(error, code, "cannot write " DATADIR_AWAITED_PATH) : 0;
 }
 

@@ -15,7 +15,6 @@ struct founder {
 
 struct founders {
     uint8_t cluster_id[16];
-    uint32_t count;   /* all of them vote */
-    uint32_t awaited; /* the voters that clients need, including those that will join */
+    uint32_t count; /* all of them vote */
     struct founder list[LIMIT_SEEDS_MAX];
 };

@@ -20,11 +20,8 @@ static void on_timer(void *context)
         bool is_there = membership->numbers[i] == consensus_identity(arrivals->consensus)->number ||
                         peers_counters(arrivals->peers, membership->numbers[i]).is_connected;
         voters += is_there && membership->servers[i].voter;
-        if (is_there && !membership->servers[i].voter)
-            arrivals->copying_ms = now_ms;
     }
-    if (voters < arrivals->awaited && now_ms - arrivals->copying_ms < ARRIVALS_QUIET_MS_MAX &&
-        now_ms - arrivals->begin_ms < ARRIVALS_MS_MAX) {
+    if (voters < arrivals->awaited && now_ms - arrivals->begin_ms < ARRIVALS_MS_MAX) {
         loop_timer_set(arrivals->loop, &arrivals->timer, now_ms + ARRIVALS_PERIOD_MS, on_timer,
                        arrivals);
         return;
@@ -42,6 +39,6 @@ void arrivals_open(struct arrivals *arrivals)
         file_read_whole("awaited.read", DATADIR_AWAITED_PATH, &byte, 1, &length) || !length)
         return;
     arrivals->awaited = byte;
-    arrivals->begin_ms = arrivals->copying_ms = loop_now_ms(arrivals->loop);
+    arrivals->begin_ms = loop_now_ms(arrivals->loop);
     on_timer(arrivals);
 }

@@ -9,10 +9,8 @@
 #include "raftd/consensus/consensus.h"
 #include "raftd/peers/peers.h"
 
-/* The wait ends if no member has received the data for so long: the lease of a dead client may hold a
- * lock. While one does, the second limit applies. Both count from the start of raftd. */
-#define ARRIVALS_QUIET_MS_MAX 60000u
-#define ARRIVALS_MS_MAX 1200000u
+/* From the start of raftd. The wait must end, because the lease of a dead client may hold a lock. */
+#define ARRIVALS_MS_MAX 60000u
 #define ARRIVALS_PERIOD_MS 250u
 
 struct arrivals {
@@ -20,7 +18,7 @@ struct arrivals {
     struct consensus *consensus;
     struct peers *peers;
     uint32_t awaited; /* 0: leases expire as usual */
-    uint64_t begin_ms, copying_ms;
+    uint64_t begin_ms;
     struct loop_timer timer; /* the owner cancels it */
 };
 

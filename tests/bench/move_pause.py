@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Moves three members of etcd, and prints the longest time for which a client of each member could not write.
 
-usage: move_pause.py [--megabytes 1000] [--runs 5] [--no-standbys] BUILD
+usage: move_pause.py [--megabytes 1000] [--runs 5] BUILD
 
 Each member has two clients that know no other. One opens a connection for each request. The other is a gRPC client
 whose calls wait for a connection, as in etcd's Go client. After a refusal, it connects again in about a second.
@@ -88,10 +88,9 @@ def main() -> None:
     parser.add_argument("build", type=os.path.abspath)
     parser.add_argument("--megabytes", type=int, default=1000)
     parser.add_argument("--runs", type=int, default=5)
-    parser.add_argument("--no-standbys", action="store_true")
     options = parser.parse_args()
     etcd_flags = "--quota-backend-bytes=8000000000", "--snapshot-count=100"
-    with Stores(options.build, *etcd_flags, has_standbys=not options.no_standbys) as stores:
+    with Stores(options.build, *etcd_flags) as stores:
         fill(stores, options.megabytes)
         os.sync()
         print("In seconds.\n\n| copy | n0 | n1 | n2 | gRPC n0 | gRPC n1 | gRPC n2 | the command's last line |")

@@ -30,10 +30,8 @@
 /* The configuration keys whose values `reload` remembers, also those of later releases. */
 #define LAUNCH_SETTINGS_MAX 128u
 
-/* After a move, the wait for the members fails if nothing changes for so long. While a member receives
- * the data, the second limit applies, which is longer than that of a Raft snapshot. */
+/* After a move, the wait for the members fails if nothing changes for so long. */
 #define MEMBERS_QUIET_MS_MAX 60000u
-#define MEMBERS_COPY_MS_MAX 1200000u
 /* Earlier, it prints why the others are not ready, so that the operator can act. */
 #define MEMBERS_EXPLAIN_MS 5000u
 /* The precision of the reported pause, and of the time with one copy. */

@@ -110,8 +110,7 @@ def move(stores, load):
 def main():
     if not shutil.which("etcd"):
         install.skip("etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
-    with Stores(os.path.abspath(sys.argv[1]), "--election-timeout=5000", node_flags=STABLE_LEADER,
-                has_standbys=True) as stores:
+    with Stores(os.path.abspath(sys.argv[1]), "--election-timeout=5000", node_flags=STABLE_LEADER) as stores:
         stores.add_user("app", "of app", prefix(b"app/"))
         stores.enable_users()
         dry_run(stores)

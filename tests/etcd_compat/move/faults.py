@@ -164,18 +164,18 @@ CASES = {f"{fault.__name__}-{step}": (fault, step, {}, None) for fault, steps in
 CASES |= {name: (None, None, *row) for name, row in MISTAKES.items()}
 CASES["late-lift"] = late_lift, "drain", {"stop": f"until [ -e go ]; do sleep 0.1; done; {STOP}"}, MOVED
 STANDBY_FAULTS = {standby: list(STEPS)[1:], freeze: ["load", "hint", "drain", "commit", "stop", "confirm"]}
-STANDBY_CASES = {f"{fault.__name__}-{step}": (fault, step, {}, None)
-                 for fault, steps in STANDBY_FAULTS.items() for step in steps}
-STANDBY_CASES |= {f"machine-n{index}": (functools.partial(machine, index), "confirm", {}, None) for index in range(3)}
+CASES |= {f"{fault.__name__}-{step}": (fault, step, {}, None)
+          for fault, steps in STANDBY_FAULTS.items() for step in steps}
+CASES |= {f"machine-n{index}": (functools.partial(machine, index), "confirm", {}, None) for index in range(3)}
 
 
 class Case:
-    def __init__(self, build, name, seed, hosts, has_standbys):
-        self.fault, self.step, self.commands, self.code = (CASES | STANDBY_CASES)[name]
+    def __init__(self, build, name, seed, hosts):
+        self.fault, self.step, self.commands, self.code = CASES[name]
         self.chance, self.password = random.Random(f"{seed} {name}"), "of app"
         has_links = self.fault in NEED_LINKS
         self.stores = Stores(build, has_links=has_links, keeps_addresses=self.chance.random() < 0.5 and not has_links,
-                             hosts=hosts, has_standbys=has_standbys)
+                             hosts=hosts)
         self.load = Workload(self.stores, self.chance.random())
         self.command = self.leader = None
 
@@ -228,7 +228,7 @@ class Case:
 def run_apart(options, name):
     """Each process has loopback addresses of its own."""
     words, began = [sys.argv[0], options.build, "--seed", str(options.seed), name], time.monotonic()
-    words += ["--ipv6"] * options.ipv6 + ["--no-standbys"] * (not options.standbys)
+    words += ["--ipv6"] * options.ipv6
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     result = f"FAILED: {' '.join(words)}\n{done.stdout}" if done.returncode else done.stdout.splitlines()[-1]
     print(f"{name:22}{time.monotonic() - began:5.0f} s  {result}", flush=True)
@@ -236,16 +236,14 @@ def run_apart(options, name):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, epilog=f"The cases: {' '.join(CASES | STANDBY_CASES)}")
+    parser = argparse.ArgumentParser(description=__doc__, epilog=f"The cases: {' '.join(CASES)}")
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("cases", nargs="*", default=["*"], help="names, or patterns such as '*-fence' (default: all)")
     parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", random.randrange(10**6)))
     parser.add_argument("--jobs", type=int, default=3, help="cases at a time (default: 3)")
     parser.add_argument("--ipv6", action="store_true", help="run all members and nodes on ::1")
-    parser.add_argument("--no-standbys", dest="standbys", action="store_false", help="move with one copy")
     options = parser.parse_intermixed_args()
-    cases = CASES | STANDBY_CASES if options.standbys else CASES
-    names = [name for name in cases if any(fnmatch.fnmatch(name, pattern) for pattern in options.cases)]
+    names = [name for name in CASES if any(fnmatch.fnmatch(name, pattern) for pattern in options.cases)]
     if not names:
         parser.error("no case has this name")
     if not shutil.which("etcd"):
@@ -253,7 +251,7 @@ def main():
     print(f"seed {options.seed}, {output_of('etcd', '--version').splitlines()[0]}", flush=True)
     if len(names) == 1:
         hosts = ["[::1]"] * 3 if options.ipv6 else HOSTS
-        return print(Case(options.build, names[0], options.seed, hosts, options.standbys).run())
+        return print(Case(options.build, names[0], options.seed, hosts).run())
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = list(pool.map(lambda name: run_apart(options, name), names))
     failed = [name for name, has_passed in zip(names, results) if not has_passed]

@@ -46,8 +46,7 @@ class Owners(unittest.TestCase):
             shutil.copy(BUILD / f"conure-{name}", self.programs)
         (self.programs / "systemctl").symlink_to(shutil.which("false"))
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.programs}:{os.environ['PATH']}"))
-        self.stores = self.enterContext(Stores(self.programs, "--heartbeat-interval=20", "--election-timeout=200",
-                                               has_standbys=True))
+        self.stores = self.enterContext(Stores(self.programs, "--heartbeat-interval=20", "--election-timeout=200"))
         self.nodes = self.stores.conure.nodes
         self.stores.call(self.stores.etcd, "Put", key=b"key", value=b"kept")
         subprocess.run(["chmod", "-R", "a+rX", self.programs, *(node.config for node in self.nodes)], check=True)
@@ -115,13 +114,13 @@ class Owners(unittest.TestCase):
             path.chmod(0o700)
             self.assertNotIn("Fencing", self.output(self.stores.move("--yes"), UNCHANGED))
             path.chmod(0o755)
-        self.stores.standby = None
         (self.programs / "members").touch(0o600)
         flags = [f"--members-file={self.programs}/members"]
         if int(pathlib.Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").read_text()) > 443:
             flags.append("--http-addr=127.0.0.1:443")
         for flag in flags:
-            self.assertIn("Permission denied", self.output(self.stores.move("--dry-run", flag), UNCHANGED))
+            command = self.stores.move("--dry-run", standby=f"{self.stores.standby} {flag}")
+            self.assertIn("Permission denied", self.output(command, UNCHANGED))
         self.check_move()
 
     def test_a_hook_may_set_the_owner_itself(self):
@@ -177,7 +176,8 @@ class Owners(unittest.TestCase):
                             (STOP, f"{SYSTEMCTL}-root"), (f"{STOP}; mv root.conf conuredb.service.d", SYSTEMCTL)):
             self.assertRegex(self.output(self.stores.move("--dry-run", stop=stop, start=start), 0), WARNING)
         without_hooks = self.stores.run(self.programs / "conure-launch", "restore", "--dry-run", "--follow",
-                                        self.stores.etcd.urls[0], "--config", self.nodes[0].config)
+                                        self.stores.etcd.urls[0], "--config", self.nodes[0].config,
+                                        "--standby", self.stores.standby)
         self.assertRegex(self.output(without_hooks, 0), WARNING)
         for path, text in ((override, "[Service]\r\n User = root\r\n"), (override, "[Unit]\nRequires=prepare.service"),
                            (self.unit, self.unit.read_text().replace("\nUser=conuredb", ""))):

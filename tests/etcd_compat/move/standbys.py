@@ -39,10 +39,8 @@ def on_n2(command: str) -> str:
 
 @unittest.skipUnless(shutil.which("etcd"), "etcd is not on the PATH")
 class Case(unittest.TestCase):
-    has_standbys = True
-
     def setUp(self) -> None:
-        self.stores = self.enterContext(Stores(BUILD, *FAST, has_standbys=self.has_standbys))
+        self.stores = self.enterContext(Stores(BUILD, *FAST))
         self.etcd, self.nodes = self.stores.etcd, self.stores.conure.nodes
         self.stores.call(self.etcd, "Put", key=b"key", value=VALUE)
 
@@ -174,7 +172,7 @@ class AfterTheStop(Case):
     def test_stop_hangs(self) -> None:
         hang = "[ {name} != n2 ] || while [ -e n2.yaml ]; do sleep 0.1; done"
         command = self.stores.move("--yes", stop=f"{STOP}; {hang}")
-        self.assertNotIn("one copy", self.check(command, MOVED, "n2: etcd is gone, but --stop has not ended"))
+        self.check(command, MOVED, "n2: etcd is gone, but --stop has not ended")
         self.check_moved()
         output = self.check(self.stores.move("--yes"), UNCHANGED, "the migration is complete")
         self.assertNotRegex(output, "rename|another address")
@@ -223,16 +221,15 @@ class AfterTheStop(Case):
         self.check_unmoved()
 
 
-class OneCopy(Case):
-    has_standbys = False
-
-    def test_way_back_and_leases(self) -> None:
-        command = self.stores.move("--yes", start="exit 5")
-        self.check(command, NODES_ARE_DOWN, "the other members were not checked")
-        self.stores.start_etcd()
-        self.undo(command, 0, "The fence is lifted")
+class Members(Case):
+    def test_several_members_need_standbys(self) -> None:
+        """Nothing else would find the data of a rehearsal on the other machines."""
+        self.stores.standby = None
+        for flag in "--dry-run", "--yes":
+            self.assertNotIn("Fencing", self.check(self.stores.move(flag), UNCHANGED, "Add --standby"))
         self.check_unmoved()
 
+    def test_leases_wait_for_all_members(self) -> None:
         command = self.stores.move("--yes", start=f"[ {{name}} = n2 ] || {START}")
         command.hold_at("hint")
         lease = self.stores.call(self.etcd, "LeaseGrant", TTL=2).ID
@@ -242,7 +239,7 @@ class OneCopy(Case):
         command.run_for(3)
         self.assertEqual(self.stores.call(self.stores.conure, "Range", key=b"leased").count, 1)
         self.nodes[2].spawn()
-        self.assertRegex(self.check(command, MOVED), r"Writes paused for \d+ ms, and had one copy for \d+ ms.\n$")
+        self.assertRegex(self.check(command, MOVED), r"Writes paused for \d+ ms.\n$")
         wait_for("the lease expires", lambda: not self.stores.call(self.stores.conure, "Range", key=b"leased").count)
 
 

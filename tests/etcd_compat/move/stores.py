@@ -52,8 +52,7 @@ class Link(Process):
 
 
 class Stores(Service):
-    def __init__(self, build, *etcd_flags, node_flags=(), has_links=False, keeps_addresses=True, hosts=HOSTS,
-                 has_standbys=False):
+    def __init__(self, build, *etcd_flags, node_flags=(), has_links=False, keeps_addresses=True, hosts=HOSTS):
         """Only with addresses of its own can ConureDB serve beside an etcd that still runs."""
         self.etcd = EtcdCluster(build, "--bcrypt-cost=4", *etcd_flags, hosts=hosts)
         self.conure = Cluster(build, *node_flags, hosts=[], source="file", bootstrap="false", has_key=True,
@@ -68,8 +67,8 @@ class Stores(Service):
         for node in self.conure.nodes:
             node.settings["seeds"] = [each.url for each in self.conure.nodes]
             node.command()  # writes the configuration
-        self.target = self.conure.nodes[0]  # the command has its configuration; without standbys, only it gets the data
-        self.standby = f"{build}/conure-launch standby --config {{name}}.yaml" if has_standbys else None
+        self.target = self.conure.nodes[0]  # the command has its configuration
+        self.standby = f"{build}/conure-launch standby --config {{name}}.yaml" if hosts[1:] else None
         for node in self.conure.nodes:
             (self.folder / node.config.name).symlink_to(node.config)
 

@@ -73,6 +73,7 @@ def convert():
 def take_over():
     """Acts as the operator. Returns the time of the word, and the command's last line."""
     command = launch("store1", "restore", f"--follow={','.join(MEMBERS.values())}", *CREDENTIALS,
+                     "--standby=conure-launch standby --config=etc/{name}.yaml",
                      f"--stop={CLUSTER} kill etcd-{{name}}", f"--start={CLUSTER} start {{name}}")
     lines, word = [], None
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as child:

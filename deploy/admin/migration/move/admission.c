@@ -84,7 +84,7 @@ static void choose_founders(struct move_plan *plan, const struct dialog_card *ca
 {
     const uint64_t cluster_id[] = {entropy_number(), entropy_number()};
     struct founders *founders = &plan->founders;
-    *founders = (struct founders){.count = plan->copies, .awaited = plan->members_count};
+    *founders = (struct founders){.count = plan->copies};
     memcpy(founders->cluster_id, cluster_id, sizeof(founders->cluster_id));
     for (unsigned i = 0; i < plan->copies; i++) {
         founders->list[i] = cards[i].founder;
@@ -119,10 +119,9 @@ unsigned admission_check(struct crew *crew, struct move_plan *plan, const struct
     if (code)
         PROBLEM("%s", error.text);
     else if (!options->standby && plan->members_count > 1)
-        finding_warning(
-            "there are none, so the other members were not checked: old data, ports, files, keys, "
-            "certificates and release" THEN "Their clients wait until the data is copied after the "
-            "takeover, and meanwhile writes have one copy." THEN "Add --standby 'ssh {host} "
-            "conure-launch standby --config FILE'.");
+        PROBLEM("etcd has %u members, and their machines may have old data" THEN
+                "Add --standby 'ssh {host} conure-launch standby --config FILE', which checks each "
+                "and gives it a copy.",
+                plan->members_count);
     return problems + findings_problems() - before;
 }

@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -268,27 +267,6 @@ static int check_snapshot(struct checks *checks)
 
 /* ---- the pause ---- */
 
-/* Whether a process on this host is a Kubernetes API server that has only one of etcd's URLs. */
-static bool has_lone_api_server(void)
-{
-    static const char flag[] = "--etcd-servers=";
-    glob_t paths = {0};
-    char *word = NULL;
-    size_t capacity = 0;
-    bool has_one = false;
-    (void)glob("/proc/[0-9]*/cmdline", GLOB_NOSORT, NULL, &paths);
-    for (size_t i = 0; i < paths.gl_pathc; i++) {
-        FILE *file = fopen(paths.gl_pathv[i], "re");
-        while (file && getdelim(&word, &capacity, '\0', file) > 0)
-            has_one |= !strncmp(word, flag, strlen(flag)) && !strchr(word, ',');
-        if (file)
-            (void)fclose(file);
-    }
-    free(word);
-    globfree(&paths);
-    return has_one;
-}
-
 static int check_pause(struct checks *checks)
 {
     const char *stop = checks->options->stop;
@@ -301,11 +279,6 @@ static int check_pause(struct checks *checks)
     if (stop && !strstr(stop, "KILL") && !strstr(stop, "-9"))
         finding_warning("after SIGTERM, etcd waits up to 7 s for open watches" THEN
                         "Let --stop send SIGKILL, which loses nothing.");
-    if (!checks->options->standby && checks->source->members_count > 1 && has_lone_api_server())
-        finding_warning(
-            "an API server on this host knows only one member; on another host, it would "
-            "wait until that node has copied all data" THEN
-            "Use --standby, or first list all members in --etcd-servers of each API server.");
     if (checks->has_logins)
         finding_warning(
             "logins with a password end with the migration. Patroni does not always log in "

@@ -55,7 +55,7 @@ struct dialog_head {
 struct move_plan {
     uint64_t fence_id;      /* comes first, because release 0.5 has stored only this */
     uint64_t needed_bytes;  /* on the disk */
-    uint32_t copies;        /* one for each member, or a single one without --standby */
+    uint32_t copies;        /* one for each member; the checks without --standby have one */
     uint32_t members_count; /* 0: etcd does not respond */
     uint8_t has_standbys;   /* --standby */
     uint8_t has_users;      /* etcd's authentication is enabled */

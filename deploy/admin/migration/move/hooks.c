@@ -80,23 +80,18 @@ bool hook_has_run(const char *flag)
 void hook_begin(struct hook *hook)
 {
     char path[LOG_PATH_BYTES];
-    bool is_for_each = strstr(hook->command, HOST) || strstr(hook->command, NAME);
     find_log(hook->flag, path);
     user_become_writer();
     hook->log_fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
     user_return();
     if (hook->log_fd < 0)
         hook->log_fd = STDERR_FILENO;
-    hook->count = is_for_each ? hook->members_count : 1;
-    for (unsigned i = 0; i < hook->count; i++) {
-        hook->pids[i] =
-            spawn(hook->command, &hook->members[i], hook->directory_fd, hook->log_fd, NULL);
-        if (hook->pids[i] < 0)
-            print_escaped(stderr, "conure-launch: cannot run %s: %s\n", hook->flag,
-                          strerror(-hook->pids[i]));
-        hook->running += hook->pids[i] > 0;
-        hook->failed += hook->pids[i] < 0;
-    }
+    pid_t pid = spawn(hook->command, hook->member, hook->directory_fd, hook->log_fd, NULL);
+    if (pid < 0)
+        print_escaped(stderr, "conure-launch: cannot run %s: %s\n", hook->flag, strerror(-pid));
+    hook->pid = pid < 0 ? 0 : pid;
+    hook->has_begun = true;
+    hook->has_failed = pid < 0;
 }
 
 static void show_output(struct hook *hook)
@@ -110,27 +105,20 @@ static void show_output(struct hook *hook)
 
 bool hook_is_running(struct hook *hook)
 {
-    for (unsigned i = 0; i < hook->count; i++) {
-        int status = 0;
-        bool has_ended = hook->pids[i] > 0 && waitpid(hook->pids[i], &status, WNOHANG) != 0;
-        show_output(hook);
-        if (!has_ended)
-            continue;
-        hook->pids[i] = 0;
-        hook->running--;
-        hook->failed += status != 0;
-        if (status)
-            print_escaped(
-                stderr, "conure-launch: %s: the command of %s has failed with status %d\n",
-                hook->count == hook->members_count ? hook->members[i].name : "this node",
-                hook->flag, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
-    }
-    return hook->running > 0;
+    int status = 0;
+    if (hook->pid && waitpid(hook->pid, &status, WNOHANG))
+        hook->pid = 0;
+    show_output(hook);
+    hook->has_failed |= status != 0;
+    if (status)
+        print_escaped(stderr, "conure-launch: %s: the command of %s has failed with status %d\n",
+                      hook->member->name, hook->flag,
+                      WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+    return hook->pid != 0;
 }
 
 void hook_kill(struct hook *hook)
 {
-    for (unsigned i = 0; i < hook->count; i++)
-        if (hook->pids[i] > 0)
-            (void)kill(-hook->pids[i], SIGKILL);
+    if (hook->pid)
+        (void)kill(-hook->pid, SIGKILL);
 }

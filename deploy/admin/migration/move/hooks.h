@@ -7,15 +7,14 @@
 
 #include <sys/types.h>
 
-/* --stop or --start. With {host} or {name}, it runs for all of `members` at once. */
+/* --stop or --start, for one member. */
 struct hook {
     const char *flag, *command;
     int directory_fd; /* its working directory */
-    const struct source_member *members;
-    unsigned members_count;
+    const struct source_member *member;
 
-    pid_t pids[MOVE_MEMBERS_MAX];
-    unsigned count, running, failed; /* processes */
+    pid_t pid; /* 0: it does not run */
+    bool has_begun, has_failed;
     int log_fd;
     off_t shown_bytes;
 };
@@ -29,7 +28,7 @@ pid_t hook_connect(const char *command, const struct source_member *member, int 
 /* The output goes to a file in run/ of the working directory, because a write to a lost terminal would
  * end the command. */
 void hook_begin(struct hook *hook);
-/* Returns whether a process still runs. Shows new output and failures on stderr. */
+/* Returns whether it still runs. Shows new output and failures on stderr. */
 bool hook_is_running(struct hook *hook);
 void hook_kill(struct hook *hook);
 /* Whether any move has begun the command of this flag in this data directory. */

@@ -32,8 +32,7 @@ static bool is_ready(const struct config *config, const char *url, struct error 
 
 struct roll {
     unsigned voters;
-    bool is_copying;                /* a learner is connected */
-    char summary[ERROR_TEXT_BYTES]; /* "infra1 votes, infra2 receives the data" */
+    char summary[ERROR_TEXT_BYTES]; /* "infra1 votes, infra2 is not connected" */
 };
 
 static void roll_add(struct roll *roll, const char *name, const char *state)
@@ -43,19 +42,7 @@ static void roll_add(struct roll *roll, const char *name, const char *state)
                    length ? ", " : "", name, state);
 }
 
-static bool is_listed(const cJSON *servers, const char *name)
-{
-    const cJSON *server;
-    cJSON_ArrayForEach(server, servers)
-    {
-        if (!strcmp(json_get_text(server, "id"), name))
-            return true;
-    }
-    return false;
-}
-
-/* A node may have another name than its etcd member, so only the number of voters decides. */
-static struct roll call_roll(const struct config *config, const char *const *names, unsigned count)
+static struct roll call_roll(const struct config *config)
 {
     struct roll roll = {0};
     struct fetched answer = fetch(config, (struct fetch_call){.path = "/raft/config"});
@@ -67,15 +54,11 @@ static struct roll call_roll(const struct config *config, const char *const *nam
         bool is_connected = cJSON_IsTrue(json_get(server, "connected")) ||
                             !strcmp(json_get_text(server, "id"), config->node_id);
         roll.voters += votes && is_connected;
-        roll.is_copying |= !votes && is_connected;
         roll_add(&roll, json_get_text(server, "id"),
                  !is_connected ? "is not connected"
                  : votes       ? "votes"
                                : "receives the data");
     }
-    for (unsigned i = 0; i < count && json && roll.voters < count; i++)
-        if (!is_listed(servers, names[i]))
-            roll_add(&roll, names[i], "has not joined");
     if (!json)
         roll_add(&roll, config->node_id, "does not respond");
     fetched_free(&answer);
@@ -92,7 +75,7 @@ static void print_reasons(const struct config *config)
     (void)fflush(stdout);
 }
 
-static int wait_until_serving(const struct config *config, struct error *error)
+int members_wait_until_serving(const struct config *config, struct error *error)
 {
     struct error reason;
     uint64_t until_ms = clock_monotonic_ms() + MEMBERS_QUIET_MS_MAX;
@@ -107,20 +90,13 @@ static int wait_until_serving(const struct config *config, struct error *error)
     return 0;
 }
 
-int members_wait(const struct config *config, const char *const *names, unsigned count,
-                 bool has_copies, struct members_moments *ret, struct error *error)
+int members_wait(const struct config *config, unsigned count, struct error *error)
 {
-    *ret = (struct members_moments){0};
-    int code = wait_until_serving(config, error);
-    if (code)
-        return code;
-    uint64_t changed_ms = ret->serving_ms = clock_monotonic_ms();
+    uint64_t changed_ms = clock_monotonic_ms();
     bool has_explained = false;
     for (struct roll shown = {0};; (void)usleep(MEMBERS_VOTING_POLL_MS * 1000)) {
-        struct roll roll = call_roll(config, names, count);
+        struct roll roll = call_roll(config);
         uint64_t now_ms = clock_monotonic_ms();
-        if (roll.voters > 1 && !ret->copied_ms)
-            ret->copied_ms = now_ms;
         if (strcmp(roll.summary, shown.summary) != 0) {
             print_escaped(stdout, "Members: %s.\n", roll.summary);
             (void)fflush(stdout);
@@ -130,26 +106,17 @@ int members_wait(const struct config *config, const char *const *names, unsigned
         }
         if (roll.voters >= count)
             return 0;
-        bool is_over =
-            now_ms - changed_ms >= (roll.is_copying ? MEMBERS_COPY_MS_MAX : MEMBERS_QUIET_MS_MAX);
-        if (is_over ||
-            (!has_explained && !roll.is_copying && now_ms - changed_ms >= MEMBERS_EXPLAIN_MS)) {
+        bool is_over = now_ms - changed_ms >= MEMBERS_QUIET_MS_MAX;
+        if (is_over || (!has_explained && now_ms - changed_ms >= MEMBERS_EXPLAIN_MS)) {
             print_reasons(config);
             has_explained = true;
         }
-        if (is_over && has_copies)
+        if (is_over)
             return error_set(
                 error, -ETIMEDOUT,
                 "%u of %u members vote: %.250s. Start the others, which have the data, "
                 "and read their logs",
                 roll.voters, count, roll.summary);
-        if (is_over)
-            return error_set(error, -ETIMEDOUT,
-                             "%u of %u members vote%s: %.250s. Start the others with empty data "
-                             "directories and the same cluster key, and let them reach this "
-                             "node's HTTP and Raft ports; they then join by themselves",
-                             roll.voters, count, ret->copied_ms ? "" : ", so writes have one copy",
-                             roll.summary);
     }
 }
 

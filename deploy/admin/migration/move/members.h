@@ -1,24 +1,15 @@
-/* The end of a move: the nodes have been started, and this one has the data. The functions ask it
- * through run/admin.sock, so the working directory must be the data directory. Moments are those of
- * clock_monotonic_ms. None undoes anything: after a failure, ConureDB is still the only store. */
+/* The end of a move: the nodes have been started, and all have the data. The functions ask it
+ * through run/admin.sock, so the working directory must be the data directory. None undoes anything: after
+ * a failure, ConureDB is still the only store. */
 #pragma once
 
 #include "common/config/config.h"
 #include "common/error.h"
 
-#include <stdint.h>
-
-struct members_moments {
-    uint64_t serving_ms; /* this node accepts writes; 0: it never did */
-    uint64_t copied_ms;  /* a second member votes, so writes have two copies; 0: none does */
-};
-
-/* Waits until this node serves, and then until `count` connected members vote. `names` are their node ids, for
- * messages only. Prints progress on stdout. Waits as long as a member receives data, and otherwise
- * for MEMBERS_QUIET_MS_MAX. Errors: -ETIMEDOUT, with who is missing and what to check. `ret` is set
- * in any case. `has_copies`: all began with the data. */
-int members_wait(const struct config *config, const char *const *names, unsigned count,
-                 bool has_copies, struct members_moments *ret, struct error *error);
+/* Both fail with -ETIMEDOUT if nothing changes for MEMBERS_QUIET_MS_MAX, and say what to check. */
+int members_wait_until_serving(const struct config *config, struct error *error);
+/* Until `count` connected members vote. Prints progress on stdout. */
+int members_wait(const struct config *config, unsigned count, struct error *error);
 
 /* Why the node would refuse clients that etcd admits, with advice; or NULL. For the checks before the
  * move. `has_users`: etcd's auth is enabled. */

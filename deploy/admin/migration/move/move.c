@@ -283,29 +283,21 @@ static int await_standbys(struct move *move)
 
 static int await_members(struct move *move)
 {
-    const char *names[MOVE_MEMBERS_MAX];
-    struct members_moments moments;
     struct error token_error;
-    bool has_copies = move->plan.has_standbys;
-    for (unsigned i = 0; i < move->source.members_count; i++)
-        names[i] = move->source.members[i].name;
-    int code = members_wait(move->config, names, move->source.members_count, has_copies, &moments,
-                            &move->error);
+    int code = members_wait_until_serving(move->config, &move->error);
+    move->stage = code ? STAGE_STARTING : STAGE_SERVING;
+    code = code ? code : members_wait(move->config, move->source.members_count, &move->error);
     if (code)
         (void)crew_ask(&move->crew, DIALOG_PROGRESS, (struct bytes){0}, NULL); /* shows failures */
     code = code ? code : await_standbys(move);
-    uint64_t serving_ms = has_copies ? clock_monotonic_ms() : moments.serving_ms;
-    move->stage = moments.serving_ms ? STAGE_SERVING : STAGE_STARTING;
-    if (moments.serving_ms && members_give_token(move->config, &token_error))
+    uint64_t paused_ms = clock_monotonic_ms() - move->fenced_ms;
+    if (move->stage == STAGE_SERVING && members_give_token(move->config, &token_error))
         print_escaped(stderr, "conure-launch: %s\n", token_error.text);
-    if (code)
-        return code;
-    printf("Moved %" PRId64 " keys at revision %" PRId64 ". Writes paused for %" PRIu64 " ms",
-           move->final.keys, move->final.revision, serving_ms - move->fenced_ms);
-    if (moments.copied_ms && !has_copies)
-        printf(", and had one copy for %" PRIu64 " ms", moments.copied_ms - moments.serving_ms);
-    printf(".\n");
-    return 0;
+    if (!code)
+        printf("Moved %" PRId64 " keys at revision %" PRId64 ". Writes paused for %" PRIu64
+               " ms.\n",
+               move->final.keys, move->final.revision, paused_ms);
+    return code;
 }
 
 /* A line is printed before its step. Steps without one print their own. */

@@ -217,17 +217,11 @@ static void check_renewal(const struct config *config)
 static void check_settings(const struct node *node)
 {
     const struct config *config = node->config;
-    bool has_joiners = node->plan->copies < node->plan->members_count;
     if (!config->etcd_address.port)
         PROBLEM("etcd_addr is not set, so no etcd client could connect" THEN
                 "Create each member's configuration with conure-launch from-etcd.");
-    else if (config->bootstrap && has_joiners)
-        finding_warning("bootstrap is true" THEN
-                        "Set it to false on the other nodes. Otherwise one "
-                        "that starts first may create an empty cluster.");
     else
-        finding_ok("%s gets the data%s", config->node_id,
-                   has_joiners ? ", and the other nodes join it" : "");
+        finding_ok("%s gets the data", config->node_id);
 }
 
 static void check_users(const struct node *node)

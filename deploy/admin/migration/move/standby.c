@@ -152,8 +152,7 @@ static int on_check(void)
                   own.data.length - sizeof(own.plan));
     buffer_append(&own.texts, "\0\0\0\0", 5); /* each list ends */
     const struct source_member *member = &own.plan.members[own.request.member];
-    own.stop = (struct hook){"--stop", (const char *)own.texts.bytes, own.directory_fd, member,
-                             own.plan.has_standbys ? 1 : own.plan.members_count};
+    own.stop = (struct hook){"--stop", (const char *)own.texts.bytes, own.directory_fd, member};
     own.start = own.stop;
     own.start.flag = "--start";
     own.start.command = next_text(own.stop.command);
@@ -261,9 +260,9 @@ static int on_progress(void)
     struct dialog_progress progress = {.is_stopping = hook_is_running(&own.stop),
                                        .has_seen_end = own.gone_ms != 0,
                                        .is_starting = hook_is_running(&own.start) ||
-                                                      (own.gone_ms && !own.start.count)};
-    progress.has_stop_failed = own.stop.failed > 0;
-    progress.has_start_failed = own.start.count && own.start.failed == own.start.count;
+                                                      (own.gone_ms && !own.start.has_begun)};
+    progress.has_stop_failed = own.stop.has_failed;
+    progress.has_start_failed = own.start.has_failed;
     buffer_append(&own.reply, &progress, sizeof(progress));
     return 0;
 }
@@ -305,11 +304,11 @@ static bool is_etcd_gone(void)
 
 static void start_node(void)
 {
-    if (hook_is_running(&own.stop) || own.stop.failed)
+    if (hook_is_running(&own.stop) || own.stop.has_failed)
         (void)fail(EXIT_CODE_FAILURE,
                    "%s: etcd is gone, but --stop has %s. Make sure that nothing starts etcd again: "
                    "it would refuse writes, but serve old data",
-                   own.config->node_id, own.stop.running ? "not ended" : "failed");
+                   own.config->node_id, own.stop.pid ? "not ended" : "failed");
     own.stop_ms = 0;
     unlock_node();
     hook_begin(&own.start);
