@@ -103,33 +103,14 @@ static void on_caught_up(struct request *request, const struct read_record *reco
     ask_list(request);
 }
 
-/* etcdctl asks for a linearizable list, but operators need one most when there is no quorum. The node's own
- * list will do if raftd sees that the other members cannot serve. Behind a partition, they may have changed it. */
-static bool is_last_member(const struct front *front)
-{
-    return front->availability.version && !front->pulse.is_lost &&
-           front->availability.others != OTHERS_MAY_SERVE;
-}
-
-static void on_unconfirmed(struct request *request)
-{
-    if (is_last_member(request->front))
-        ask_list(request);
-    else
-        call_fail_status(request->data, PROTO_STATUS_UNAVAILABLE);
-}
-
 void cluster_serve_list(struct request *request)
 {
     struct call *call = call_begin(request, &etcd_member_list_request_schema, sizeof(*call));
     if (!call)
         return;
     const struct etcd_member_list_request *list = call->message;
-    bool is_last = is_last_member(request->front);
     call->read = (struct read){.key = (const uint8_t *)"", .key_bytes = 1, .answer = on_caught_up};
-    call->read.on_failure = is_last ? on_unconfirmed : NULL;
-    if (list->linearizable &&
-        (!is_last || outage_action(request->front, OUTAGE_READ) == OUTAGE_PROCEED))
+    if (list->linearizable)
         reads_add(request->front->reads, request);
     else
         ask_list(request);

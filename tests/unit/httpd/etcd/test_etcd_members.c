@@ -110,7 +110,7 @@ static void remove_node3(struct fixture *which, struct bus_request *request)
 }
 
 /* The node learns of a removal only while it catches up. */
-START_TEST(test_etcd_members_list_is_linearizable_if_there_is_a_quorum)
+START_TEST(test_etcd_members_list_is_linearizable)
 {
     static const char linearizable[] = "{\"linearizable\":true}";
     open_fixture();
@@ -121,7 +121,7 @@ START_TEST(test_etcd_members_list_is_linearizable_if_there_is_a_quorum)
     ck_assert_msg(strstr(answer.body, "node2") && !strstr(answer.body, "node3"), "%s", answer.text);
     fixture_answer_free(&answer);
     fixture.status = PROTO_STATUS_UNAVAILABLE;
-    expect("cluster/member/list", linearizable, 200, "node2");
+    expect("cluster/member/list", linearizable, 503, "");
     fixture_close(&fixture);
 }
 END_TEST
@@ -161,37 +161,18 @@ static void cause(enum fault fault)
                fixture_turn(&fixture, 1));
 }
 
-START_TEST(test_etcd_members_list_needs_a_quorum_unless_no_other_member_can_serve)
+START_TEST(test_etcd_members_list_needs_a_quorum_even_if_the_others_seem_stopped)
 {
     for (enum fault fault = 0; fault < FAULTS_COUNT; fault++) {
         for (enum availability_others others = 0; others <= OTHERS_MAY_SERVE; others++) {
             open_fixture();
             set_others(others);
             cause(fault);
-            ck_assert_msg(gets_linearizable_list() == (others != OTHERS_MAY_SERVE),
-                          "fault %d, others %d", fault, others);
+            ck_assert_msg(!gets_linearizable_list(), "fault %d, others %d", fault, others);
             expect("cluster/member/list", "{}", 200, "node3");
             fixture_close(&fixture);
         }
     }
-}
-END_TEST
-
-static void let_others_return(struct fixture *which)
-{
-    which->then = NULL;
-    which->availability.others = OTHERS_MAY_SERVE;
-    fixture_set_conditions(which, 0);
-}
-
-START_TEST(test_etcd_members_list_needs_a_quorum_if_the_others_return_meanwhile)
-{
-    open_fixture();
-    set_others(OTHERS_UNABLE);
-    cause(SILENT_LEADER);
-    fixture.then = let_others_return;
-    ck_assert(!gets_linearizable_list());
-    fixture_close(&fixture);
 }
 END_TEST
 
@@ -280,9 +261,8 @@ START_TEST(test_etcd_members_only_the_leader_moves)
 END_TEST
 
 UNIT_MAIN("etcd_members", test_etcd_members_add_checks_the_urls,
-          test_etcd_members_list_is_linearizable_if_there_is_a_quorum,
-          test_etcd_members_list_needs_a_quorum_unless_no_other_member_can_serve,
-          test_etcd_members_list_needs_a_quorum_if_the_others_return_meanwhile,
+          test_etcd_members_list_is_linearizable,
+          test_etcd_members_list_needs_a_quorum_even_if_the_others_seem_stopped,
           test_etcd_members_update_and_promote_say_what_etcd_would, test_etcd_members_remove,
           test_etcd_members_change_that_was_made_is_not_refused, test_etcd_ids_have_16_hex_digits,
           test_etcd_members_only_the_leader_moves)
