@@ -15,6 +15,7 @@
 #define DATADIR_TREE_PATH DATADIR_STORE_PATH "/" DATADIR_TREE_NAME
 #define DATADIR_UNUSABLE_PATH "store/unusable"                 /* storaged/serve/damage.h */
 #define DATADIR_DAMAGED_TREE_PATH DATADIR_TREE_PATH ".damaged" /* the same */
+#define DATADIR_LOST_TREE_PREFIX DATADIR_TREE_PATH ".lost-"    /* the same */
 #define DATADIR_RAFT_PATH "raft"
 /* These three: raftd/replication/repair.h */
 #define DATADIR_REPLICATED_PATH "raft/replicated"
@@ -27,7 +28,8 @@
 #define DATADIR_SEEDS_PATH "raft/seeds"       /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"
 #define DATADIR_ASIDE_PATH "run/data_aside"   /* proto/contracts/aside_file.h */
-#define DATADIR_UNDONE_PATH "run/move_undone" /* the same */
+#define DATADIR_UNDONE_PATH "run/move_undone" /* deploy/admin/node/elsewhere.h */
+#define DATADIR_LOST_PATH "run/data_lost"     /* storaged/serve/damage.h */
 #define DATADIR_REFUSED_PATH "run/damaged"    /* damage has ended the last start of raftd */
 #define DATADIR_RESTORING_PATH "restoring"    /* see deploy/admin/node/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"

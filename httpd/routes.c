@@ -39,7 +39,7 @@ static const char *const lease_parameter[] = {"lease", NULL};
 static const char *const watch_parameters[] = {"key",      "prefix",  "from",    "until",
                                                "event",    "times",   "authors", "keys_only",
                                                "previous", "initial", NULL};
-static const char *const backup_parameters[] = {"etcd", NULL};
+static const char *const backup_parameters[] = {"etcd", "stale", NULL};
 static const char *const force_parameter[] = {"force", NULL};
 static const char *const since_parameter[] = {"since", NULL};
 static const char *const ready_parameters[] = {"verbose", "codes", "exclude", NULL};

@@ -243,6 +243,9 @@ int storaged_start_archive(struct storaged *storaged)
 
 static int storaged_on_install_begin(struct storaged *storaged, struct bus_request *request)
 {
+    const char *obstacle = damage_keep_lost(storaged->store);
+    if (obstacle)
+        return install_refuse(request, obstacle);
     damage_on_install_begun(&storaged->damage);
     return install_on_request(storaged->install, request);
 }

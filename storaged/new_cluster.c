@@ -7,6 +7,7 @@
 #include "proto/contracts/differs_file.h"
 #include "storaged/archive/tool.h"
 #include "storaged/offline/follow.h"
+#include "storaged/offline/later_entries.h"
 #include "storaged/offline/replay.h"
 #include "storaged/offline/restore.h"
 #include "storaged/offline/tools.h"
@@ -80,6 +81,8 @@ static int create_store(const char *source, const char *at, bool is_forced, char
         code = error_set(error, -EINVAL, "--at needs the directory of a continuous backup");
     else if (!(code = differs_file_check(source, is_forced, error)))
         code = restore_file(source, DATADIR_TREE_PATH, &restored, error);
+    if (!code)
+        code = later_entries_check(source, restored.index, error);
     describe(&restored, line);
     return code;
 }

@@ -71,8 +71,7 @@ void environment_clear(void)
 static bool has_other_purpose(const char *entry)
 {
     static const char *const patterns[] = {
-        "+([!=])=",
-        "*_@(PORT=*://|PORT_[0-9]|SERVICE_HOST=|SERVICE_PORT)*",
+        "+([!=])=", "*_@(PORT=*://|PORT_[0-9]|SERVICE_HOST=|SERVICE_PORT)*",
         PREFIX "@(TOKEN|SERVER|SERVERS|SETTINGS|CACERT|CLIENT_CERT|CLIENT_KEY)=*"};
     for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
         if (!fnmatch(patterns[i], entry, FNM_EXTMATCH))
@@ -91,7 +90,8 @@ static bool has_further_word(const char *longer, const char *name)
 /* As TLS_CERT_FILE or INITIAL_TOKEN does. A single word, such as DATA, says too little. */
 static bool differs_by_word(const char *name, const char *key_name)
 {
-    return has_further_word(name, key_name) || (strchr(name, '_') && has_further_word(key_name, name));
+    return has_further_word(name, key_name) ||
+           (strchr(name, '_') && has_further_word(key_name, name));
 }
 
 /* The key, or "config", that a name in lower case was probably meant for. NULL: there is none. */

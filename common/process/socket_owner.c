@@ -46,7 +46,8 @@ static int ask(uint16_t flags, const struct inet_diag_req_v2 *query, struct inet
  * with a list that has no sockets. */
 int socket_owner_open(struct error *error)
 {
-    const struct inet_diag_req_v2 nothing = {.sdiag_family = AF_INET, .sdiag_protocol = IPPROTO_TCP};
+    const struct inet_diag_req_v2 nothing = {.sdiag_family = AF_INET,
+                                             .sdiag_protocol = IPPROTO_TCP};
     const char *sudo = getenv("SUDO_UID");
     struct inet_diag_msg unused;
     own_user = geteuid();

@@ -166,6 +166,8 @@ static int carry_out(const struct config *config, const struct findings *finding
         code = offline_run(steps[i], NULL);
     if (is_forced)
         (void)unlink(DATADIR_FOUNDING_PATH);
+    if (!code)
+        (void)unlink(DATADIR_LOST_PATH);
     if (!code && !file_unlink("recover.differs", DATADIR_DIFFERS_PATH))
         (void)file_sync_name("recover.differs", DATADIR_DIFFERS_PATH);
     if (!code)

@@ -50,12 +50,12 @@ static const struct config_flag flags[] = {
      &move.endpoints},
     {"standby", "COMMAND",
      "for --follow: runs conure-launch standby on the member {name} or {host}, as ssh does; each "
-     "standby keeps a copy, and runs --stop and --start for its member",
+     "standby keeps a copy, and runs --stop and --start for its member. Only an etcd of one member "
+     "needs none",
      &move.standby},
-    {"stop", "COMMAND",
-     "for --follow: stops etcd permanently; with {host} or {name}, it runs for each member",
+    {"stop", "COMMAND", "for --follow: stops the member {name} or {host} of etcd permanently",
      &move.stop},
-    {"start", "COMMAND", "for --follow: starts the ConureDB nodes, in the same way", &move.start},
+    {"start", "COMMAND", "for --follow: starts the ConureDB node that replaces it", &move.start},
     {"dry-run", NULL, "for --follow: only list what would stop the migration", &move.is_dry_run},
     {"yes", NULL, "for --follow: take over as soon as the lag is small", &move.is_confirmed},
     {"undo", NULL, "for --follow: let etcd accept writes again, unless ConureDB has served",
@@ -119,29 +119,10 @@ static bool find_data_dir(const char *path, char ret_path[LIMIT_PATH_BYTES_MAX])
     return access(log, F_OK) == 0;
 }
 
-/* After a crash, conure.db lacks the last changes, which are only in the log of the node. */
-static int check_log(const struct config *config, const char *path, unsigned long long index)
-{
-    char data_dir[LIMIT_PATH_BYTES_MAX], output[OFFLINE_OUTPUT_BYTES];
-    unsigned long long last = 0;
-    if (!find_data_dir(path, data_dir))
-        return 0;
-    struct program task = offline_task(config, KIND_RAFTD, data_dir, "--last-index", NULL);
-    if (!offline_run(task, output) && sscanf(output, "last=%llu", &last) == 1 && last <= index)
-        return 0;
-    return fail(EXIT_CODE_FAILURE,
-                "%s has the changes until revision %llu. Later ones may be in %s/" DATADIR_RAFT_PATH
-                ": to keep them, run conure-launch recover with this data directory. To do without "
-                "them, copy " DATADIR_TREE_NAME
-                " to another directory, and restore the copy. If a file is damaged, add --salvage",
-                path, index, data_dir);
-}
-
 static int read_backup(const struct config *config, const char *path, struct restored *restored)
 {
     struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--restore", path);
-    int code = create_store(task, restored);
-    return code ? code : check_log(config, path, restored->index);
+    return create_store(task, restored);
 }
 
 /* The daemons lock these directories. Unlike their lock files, they can be locked on a read-only disk. */
@@ -205,13 +186,17 @@ static int begin_cluster(const struct config *config, const struct restored *res
 }
 
 /* If the node of this configuration runs, --data-dir names a copy on the side, to read old keys. */
-static int check_seeds(const struct config *config, struct error *error)
+static bool is_beside_node(const struct config *config)
 {
     struct place_port ports[PLACE_PORTS_MAX];
+    return config->naming == NAMED_BY_FLAG && place_try_ports(config, ports) &&
+           ports[0].code == -EADDRINUSE;
+}
+
+static int check_seeds(const struct config *config, struct error *error)
+{
     struct formation_own own = {.config = config, .origin = ORIGIN_RESTORE, .cluster_id = ""};
-    if (is_forced || !config->seeds_count ||
-        (config->naming == NAMED_BY_FLAG && place_try_ports(config, ports) &&
-         ports[0].code == -EADDRINUSE))
+    if (is_forced || !config->seeds_count || is_beside_node(config))
         return 0;
     return founder_check_rivals(&own, error);
 }
@@ -285,9 +270,20 @@ static void print_restored(const struct restored *restored, unsigned long long r
         "%llu.\n",
         restored->keys, restored->index, restored->time[0] ? ", " : "", restored->time,
         is_time ? ", the last entry at or before " : "", is_time ? moment : "", ago, revision);
-    puts(is_salvage
-             ? "Start this node. If there were other members, add them with empty data directories."
-             : "Start this node, then add the others with empty data directories.");
+}
+
+/* A moment in a directory of its own is usually wanted for some of its keys. */
+static void print_advice(const struct config *config)
+{
+    if (is_salvage)
+        puts("Start this node. If there were other members, add them with empty data directories.");
+    else if ((moment && config->naming == NAMED_BY_FLAG) || is_beside_node(config))
+        printf("To read the keys, run: conure-storaged --dump %s/" DATADIR_TREE_PATH "\n"
+               "A node on this directory would be a second cluster, unless all nodes of the first "
+               "are stopped.\n",
+               error_word(config->data_dir));
+    else
+        puts("Start this node, then add the others with empty data directories.");
 }
 
 static int restore(const struct config *config, const char *path)
@@ -322,6 +318,7 @@ static int restore(const struct config *config, const char *path)
     if (code)
         return fail_with(code, &error);
     print_restored(&restored, revision);
+    print_advice(config);
     return EXIT_CODE_OK;
 }
 

@@ -16,8 +16,15 @@
 struct backup {
     struct parts parts; /* first */
     struct backup_part part;
-    bool is_stale;
 };
+
+/* backups_prepare has checked the parameter. */
+static bool has_flag(const struct request *request, const char *name)
+{
+    bool is_set = false;
+    (void)range_read_flag(&request->uri, name, &is_set, &(struct problem){0});
+    return is_set;
+}
 
 static struct buffer *next_message(uint64_t view, uint32_t number)
 {
@@ -53,7 +60,7 @@ static void begin(struct parts *parts)
         return;
     }
     struct reply reply = reply_stream(&parts->out, "application/octet-stream");
-    if (((struct backup *)parts)->is_stale)
+    if (has_flag(request, "stale"))
         reply_insert_field(&reply, "X-Conure-Stale", "true");
     parts_answer(parts, reply);
     audit_change(request, "backup", request->front->config->node_id, HTTP_OK);
@@ -94,8 +101,10 @@ static const struct parts_kind etcd_kind = {.next = PROTO_EXPORT,
 int backups_prepare(struct request *request, struct problem *problem)
 {
     struct scan_open all = {0};
-    bool is_etcd = false;
-    int status = range_read_flag(&request->uri, "etcd", &is_etcd, problem);
+    bool unused = false;
+    int status = range_read_flag(&request->uri, "etcd", &unused, problem);
+    if (!status)
+        status = range_read_flag(&request->uri, "stale", &unused, problem);
     request->trace.is_download = true;
     return status ? status : access_check_range(request, TOKEN_READ, &all, problem);
 }
@@ -106,12 +115,11 @@ static void on_timeout(struct request *request)
 }
 
 /* The call for part 0 of no view opens one. */
-static void open_backup(struct request *request, bool is_stale)
+static void open_backup(struct request *request, const struct read_record *record,
+                        uint64_t applied_index)
 {
-    struct problem none; /* backups_prepare has checked the parameter */
-    bool is_etcd = false;
-    (void)range_read_flag(&request->uri, "etcd", &is_etcd, &none);
-    const struct parts_kind *kind = is_etcd ? &etcd_kind : &backup_kind;
+    const struct parts_kind *kind = has_flag(request, "etcd") ? &etcd_kind : &backup_kind;
+    (void)record, (void)applied_index;
     if (!availability_allows_local_reads(request->front)) {
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (parts_views(request->front, kind) == HTTPD_BACKUPS_MAX) {
@@ -120,31 +128,21 @@ static void open_backup(struct request *request, bool is_stale)
     } else {
         struct backup *backup = memory_new_zeroed(1, sizeof(*backup));
         backup->parts.kind = kind;
-        backup->is_stale = is_stale;
         request_set_timeout(request, HTTPD_BACKUP_PART_MS_MAX, on_timeout);
         parts_open(&backup->parts, request, kind->next, next_message(0, 0), PARTS_OPEN_MS_MAX);
     }
 }
 
-static void on_caught_up(struct request *request, const struct read_record *record,
-                         uint64_t applied_index)
-{
-    (void)record, (void)applied_index;
-    open_backup(request, false);
-}
-
-static void on_unconfirmed(struct request *request)
-{
-    open_backup(request, true);
-}
-
-/* After a linearizable read of any key, storaged has applied every acknowledged write. */
+/* After a linearizable read of any key, storaged has applied every acknowledged write. A stale backup does
+ * not even wait for this node's own writes, which a node with data_lost may never apply. */
 void backups_serve(struct request *request)
 {
-    static struct read barrier = {.key = (const uint8_t *)"",
-                                  .key_bytes = 1,
-                                  .answer = on_caught_up,
-                                  .on_failure = on_unconfirmed};
+    static struct read barrier = {
+        .key = (const uint8_t *)"", .key_bytes = 1, .answer = open_backup};
+    if (has_flag(request, "stale")) {
+        open_backup(request, NULL, 0);
+        return;
+    }
     request->read = &barrier;
     reads_add(request->front->reads, request);
 }

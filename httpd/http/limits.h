@@ -307,9 +307,6 @@
 /* ---- backups ---- */
 
 #define HTTPD_BACKUPS_MAX 2u /* at the same time; more: 503 */
-/* A backup waits so long for a quorum, or for a shorter barrier_timeout. Then it has the node's own
- * state. Released shells give up on a server that is silent for 30 s. */
-#define HTTPD_OPTIONAL_QUORUM_MS_MAX 3000u
 /* A part: 256 KiB, unless a single value is larger. */
 #define HTTPD_BACKUP_PART_MS_MAX 10000u
 /* While writes wait for their results, one part is requested in FACTOR times the duration of the last one,

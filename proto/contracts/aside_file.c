@@ -11,8 +11,9 @@ int aside_file_write(const struct reason *reason)
 {
     char line[sizeof(*reason)];
     int length = snprintf(line, sizeof(line), "%s %s", reason->code, reason->text);
-    int code = reason->code[0] ? file_replace("aside.write", DATADIR_ASIDE_PATH, line, (size_t)length)
-                               : file_unlink("aside.write", DATADIR_ASIDE_PATH);
+    int code = reason->code[0]
+                   ? file_replace("aside.write", DATADIR_ASIDE_PATH, line, (size_t)length)
+                   : file_unlink("aside.write", DATADIR_ASIDE_PATH);
     return code == -ENOENT ? 0 : code;
 }
 
@@ -21,7 +22,8 @@ bool aside_file_read(struct reason *ret_reason)
 {
     char line[sizeof(*ret_reason) + 1] = "";
     size_t length = 0;
-    if (file_read_whole("aside.read", DATADIR_ASIDE_PATH, line, sizeof(line) - 1, &length) == -ENOENT)
+    if (file_read_whole("aside.read", DATADIR_ASIDE_PATH, line, sizeof(line) - 1, &length) ==
+        -ENOENT)
         return false;
     char *space = strchr(line, ' ');
     if (space && space > line) {

@@ -35,10 +35,10 @@ enum formation_origin {
 struct formation_own {
     const struct config *config;
     enum formation_origin origin;
-    const char *rival;      /* the seed to which it has yielded; NULL: none */
-    uint32_t voters;        /* of ORIGIN_RECOVER: in `cluster_id` */
-    const char *cluster_id; /* empty: it belongs to none */
-    bool is_empty;          /* as in struct seed_answer */
+    const char *rival;          /* the seed to which it has yielded; NULL: none */
+    uint32_t voters;            /* of ORIGIN_RECOVER: in `cluster_id` */
+    const char *cluster_id;     /* empty: it belongs to none */
+    bool is_empty;              /* as in struct seed_answer */
     const struct reason *aside; /* why it may only join (aside_file.h); NULL: it may also create */
     /* The seed that has belonged to a cluster with data since this node started; NULL: none. If most
      * disks are lost and the last member stops, the empty nodes must not create a new cluster. */

@@ -174,10 +174,15 @@ void health_on_contradiction(struct health *health, uint64_t index, uint64_t own
     if (health->lost_index != index)
         logger_error("data_lost",
                      "index=%llu own_term=%llu leader_term=%llu reason=\"the leader contradicts an "
-                     "entry that is committed on this node: stop it at once\"",
+                     "entry that is committed on this node: save its data\"",
                      (unsigned long long)index, (unsigned long long)own_term,
                      (unsigned long long)leader_term);
     health->lost_index = index;
+    int code = file_is_present(DATADIR_LOST_PATH)
+                   ? 0
+                   : file_replace("raft.lost", DATADIR_LOST_PATH, "", 0);
+    if (code)
+        logger_error("verdict_not_stored", "reason=\"" DATADIR_LOST_PATH ": %s\"", strerror(-code));
 }
 
 void health_on_cluster_left(struct health *health)

@@ -29,7 +29,7 @@ struct availability {
     struct loop_timer claim_timer; /* set while the node is claimed by another cluster */
     struct reason claim;
     struct reason without_seeds; /* why such a node creates no cluster */
-    uint64_t minority_since_ms; /* 0: there is a leader, or a majority can be reached */
+    uint64_t minority_since_ms;  /* 0: there is a leader, or a majority can be reached */
     bool is_minority_logged;
     bool is_lost;            /* so many voters are empty that the others are no majority */
     uint64_t joined_cluster; /* whose state has this node as a member (has_applied_join); 0: none */

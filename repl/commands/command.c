@@ -90,7 +90,7 @@ static const struct command table[] = {
      "--read --write --cluster --tokens --all --yes --json", 1, 2, command_token, false, true,
      "create list delete", .subject = "administration"},
     {"backup", "FILE", "save a snapshot of the cluster to FILE, or to standard output if FILE is -",
-     "--json", 1, 1, command_backup, false},
+     "--stale --json", 1, 1, command_backup, false},
     {"scrub", "",
      "make each node in --server check its data on disk for damage, and wait for the results",
      "--json", 0, 0, command_scrub, false},

@@ -246,14 +246,15 @@ static bool is_store(const void *head, size_t length)
 }
 
 static const struct source {
+    const char *name; /* NULL: conure.db */
     bool (*fits)(const void *head, size_t length);
     int (*read)(struct restore *restore);
     int (*finish)(struct restore *restore); /* when the file exists; may be NULL */
 } sources[] = {
-    {backup_is_header, read_backup},
-    {is_store, read_store},
-    {etcd_file_is_header, read_etcd, finish_etcd},
-    {is_dump, read_dump},
+    {"a backup", backup_is_header, read_backup},
+    {NULL, is_store, read_store},
+    {"a snapshot of etcd", etcd_file_is_header, read_etcd, finish_etcd},
+    {"the output of --dump", is_dump, read_dump},
 };
 
 /* Returns NULL if it is none of them. */
@@ -306,13 +307,24 @@ int restore_try(const char *source, struct restored *ret_restored, struct error 
     return code;
 }
 
-bool restore_is_backup(const char *path)
+static const struct source *find_source_of(const char *path)
 {
     FILE *in = fopen(path, "re");
-    bool is_backup = in && find_source(in) == &sources[0];
+    const struct source *format = in ? find_source(in) : NULL;
     if (in)
         (void)fclose(in);
-    return is_backup;
+    return format;
+}
+
+bool restore_is_backup(const char *path)
+{
+    return find_source_of(path) == &sources[0];
+}
+
+const char *restore_other_format(const char *path)
+{
+    const struct source *format = find_source_of(path);
+    return format ? format->name : NULL;
 }
 
 int restore_check(const char *path, struct error *error)

@@ -30,5 +30,7 @@ int restore_commit(struct store *store, struct error *error);
 
 /* Whether the file is a backup, which restore_check can check. */
 bool restore_is_backup(const char *path);
+/* What the file is, if restore_file can use it although it is no conure.db: "a backup". Otherwise NULL. */
+const char *restore_other_format(const char *path);
 /* Reads the complete backup. Results as restore_file. */
 int restore_check(const char *path, struct error *error);

@@ -6,6 +6,7 @@
 #include "common/text_file.h"
 #include "proto/contracts/etcd_file.h"
 #include "storaged/history/change_log.h"
+#include "storaged/offline/later_entries.h"
 #include "storaged/offline/ndjson.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/verify.h"
@@ -133,6 +134,11 @@ int tools_dump(const char *path, FILE *out, struct error *error)
     int code = reader_open(&view, path, &meta, error);
     if (code)
         return code;
+    code = later_entries_check(path, meta.applied_index, error);
+    if (code) {
+        reader_close(view);
+        return code;
+    }
     struct dump dump = {.out = out,
                         .keys = meta.keys,
                         .shows_progress = !isatty(fileno(out)),

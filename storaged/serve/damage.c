@@ -90,6 +90,23 @@ void damage_fill_status(const struct damage *damage, struct store_status *status
 
 /* ---- the evidence ---- */
 
+/* The write may be only in memory until the next checkpoint. */
+const char *damage_keep_lost(const struct store *store)
+{
+    char path[sizeof(DATADIR_LOST_TREE_PREFIX) + 20];
+    if (!file_is_present(DATADIR_LOST_PATH))
+        return NULL;
+    if (store_durable_index(store) < store_applied_index(store))
+        return "the data that the others have lost is not saved yet";
+    (void)snprintf(path, sizeof(path), DATADIR_LOST_TREE_PREFIX "%llu",
+                   (unsigned long long)store_applied_index(store));
+    if (!link(DATADIR_TREE_PATH, path))
+        logger_warning("lost_data_kept", "path=%s", path);
+    return file_is_present(path) && !file_sync_name("store.evidence", path)
+               ? NULL
+               : "the data that the others have lost cannot be kept";
+}
+
 void damage_on_install_begun(const struct damage *damage)
 {
     if (!damage->found.text[0])
@@ -106,5 +123,7 @@ void damage_on_installed(struct damage *damage)
         free_bytes < LIMIT_DISK_TIGHT_BYTES &&
         !file_unlink("store.evidence", DATADIR_DAMAGED_TREE_PATH))
         logger_warning("damaged_file_dropped", "reason=\"the disk is nearly full\"");
+    if (file_is_present(DATADIR_LOST_PATH))
+        (void)file_unlink("store.evidence", DATADIR_LOST_PATH);
     *damage = (struct damage){0};
 }

@@ -6,7 +6,10 @@
  * stand-in for the store, accepts no front ends, and waits for a snapshot or for the damage to pass (recheck.h).
  *
  * DATADIR_UNUSABLE_PATH takes the reason from one process to the next. That one removes the file, so
- * another restart tries the store again. */
+ * another restart tries the store again.
+ *
+ * An intact store is evidence, too, if the node has a committed entry that the leader lacks. raftd then
+ * creates DATADIR_LOST_PATH, and storaged removes it once a snapshot has replaced that store. */
 #pragma once
 
 #include "proto/raft/snapshot.h"
@@ -31,6 +34,9 @@ int damage_open_store(struct damage *damage, struct store **ret_store, struct er
 bool damage_is_new(struct damage *damage, const struct store *store);
 /* Adds what the store itself does not know. */
 void damage_fill_status(const struct damage *damage, struct store_status *status);
+/* Before a snapshot begins. Keeps a store that may be the only copy of a write, as DATADIR_LOST_TREE_PREFIX
+ * and its index, however full the disk is. Returns why the snapshot must wait, or NULL. */
+const char *damage_keep_lost(const struct store *store);
 /* A snapshot begins, or has replaced the store. A damaged file stays as DATADIR_DAMAGED_TREE_PATH,
  * instead of the previous one, unless the disk is nearly full. */
 void damage_on_install_begun(const struct damage *damage);

@@ -389,7 +389,7 @@ static void install_set_deadline(struct install *install, bool is_begun)
 
 /* ---- requests ---- */
 
-static int install_refuse(const struct bus_request *request, const char *reason)
+int install_refuse(const struct bus_request *request, const char *reason)
 {
     struct install_reply reply = {.status = PROTO_STATUS_BUSY};
     snprintf(reply.reason, sizeof(reply.reason), "%s", reason);

@@ -56,6 +56,8 @@ struct install *install_new(const struct install_options *options);
 void install_free(struct install *install);
 /* Handles INSTALL_BEGIN, INSTALL_CHUNK or INSTALL_END. The reply is sent when the step is done. */
 int install_on_request(struct install *install, struct bus_request *request);
+/* Answers such a request with a refusal. */
+int install_refuse(const struct bus_request *request, const char *why);
 /* Whether an END is being handled. Until on_ended, it is unknown what is durable. */
 bool install_is_ending(const struct install *install);
 /* raftd has connected again: abandons the snapshot, except if its END is being handled. */

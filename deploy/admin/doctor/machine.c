@@ -16,6 +16,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -115,6 +116,12 @@ void check_repairs(struct doctor *doctor)
     if (!doctor->is_new && file_is_present(DATADIR_REPAIRS_PATH))
         finding_warning("files of this node were damaged: " DATADIR_REPAIRS_PATH
                         " lists the repairs. Check the disk, and then delete that file");
+    glob_t kept = {0};
+    if (!doctor->is_new && !glob(DATADIR_LOST_TREE_PREFIX "*", 0, NULL, &kept))
+        finding_warning("%s may have the only copy of a write: see "
+                        "deploy/docs/damage.md#a-write-that-the-others-have-lost",
+                        kept.gl_pathv[0]);
+    globfree(&kept);
 }
 
 /* The median time of a small durable write, in milliseconds. Negative: errno. */

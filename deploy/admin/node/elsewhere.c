@@ -137,7 +137,8 @@ static bool has_entries(const char *log, const struct stat *status)
 /* Names the folder that was written last, of any node: those of a replaced machine may have other ids. */
 static void read_backup_dir(const struct config *config, struct reason *ret_reason)
 {
-    char folder[LIMIT_PATH_BYTES_MAX + NAME_MAX + 1] = "", flags[PATH_MAX + 16] = "with the flags of this node";
+    char folder[LIMIT_PATH_BYTES_MAX + NAME_MAX + 1] = "", flags[PATH_MAX + 16] =
+                                                               "with the flags of this node";
     glob_t logs = {0};
     time_t newest = 0;
     if (chdir(config->backup_dir) || access(".", R_OK)) {

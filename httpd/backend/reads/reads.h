@@ -14,7 +14,7 @@
 /* What a request reads: request.read. It is either a key, or something else that must be read at an
  * index. */
 struct read {
-    bool is_local; /* the node's own data, whatever the leader has */
+    bool is_local;      /* the node's own data, whatever the leader has */
     bool is_for_leader; /* on a follower, it fails with NOT_LEADER instead of being read */
     const uint8_t *key;
     size_t key_bytes;
@@ -29,9 +29,6 @@ struct read {
     void (*on_index)(struct request *request, uint64_t index);
     /* With `at`: only a scan can read the key. The rules are those of `on_index`. */
     void (*scan_instead)(struct request *request, uint64_t index);
-    /* If it is not NULL, a linearizable read that fails calls it instead of answering, after at most
-     * HTTPD_OPTIONAL_QUORUM_MS_MAX. The rules are those of `on_index`. */
-    void (*on_failure)(struct request *request);
 };
 
 struct reads;

@@ -49,6 +49,11 @@ static const char *server_name(const struct backup *backup)
     return backup->server.socket[0] ? backup->server.socket : backup->server.urls[0];
 }
 
+static bool is_stale(const struct backup *backup)
+{
+    return !backup->sources.revision_min && backup->invocation->options->stale;
+}
+
 static bool is_behind(const struct backup *backup)
 {
     return backup->check.has_begun && backup->check.index < backup->sources.revision_min;
@@ -242,7 +247,7 @@ static int receive_from_server(struct backup *backup)
     const struct exchange_answer *answer = &invocation->session->client.answer;
     struct error error = {""};
     struct client_request request = {.method = "GET",
-                                     .path = "/backup",
+                                     .path = is_stale(backup) ? "/backup?stale=true" : "/backup",
                                      .servers = &backup->server,
                                      .on_data = on_data,
                                      .on_data_context = backup};
@@ -275,6 +280,11 @@ static int receive(struct backup *backup)
 {
     int exit_code = EXIT_UNAVAILABLE;
     backup->sources = backup_sources_find(backup->invocation);
+    if (!backup->sources.revision_min && !backup->invocation->options->stale &&
+        backup_sources_have_data(&backup->sources))
+        return FAIL(backup->invocation, EXIT_UNAVAILABLE,
+                    "no listed server has a quorum, so its data may lack acknowledged writes: "
+                    "nothing was saved. To save the most recent copy anyway, add --stale");
     while (backup_sources_next(backup->invocation, &backup->sources, &backup->server)) {
         int result = receive_from_server(backup);
         if (!result || backup->write_code || interrupt_requested)
@@ -295,8 +305,7 @@ static int print_summary(const struct backup *backup, const char *path)
 {
     struct buffer text = {0};
     char time[32];
-    bool is_stale = !backup->sources.revision_min;
-    if (is_stale)
+    if (is_stale(backup))
         (void)FAIL(backup->invocation, EXIT_CODE_OK,
                    "warning: no listed server has a quorum, so this is only the copy of %s, which "
                    "may lack acknowledged writes",
@@ -306,7 +315,7 @@ static int print_summary(const struct backup *backup, const char *path)
         buffer_printf(&text, "{\"revision\":%llu,\"keys\":%llu,\"bytes\":%llu,\"stale\":%s}\n",
                       (unsigned long long)backup->check.index,
                       (unsigned long long)backup->check.keys, (unsigned long long)backup->bytes,
-                      is_stale ? "true" : "false");
+                      is_stale(backup) ? "true" : "false");
     else
         buffer_printf(&text, "%s: %llu keys as of revision %llu%s%s\n", path,
                       (unsigned long long)backup->check.keys,

@@ -61,6 +61,14 @@ struct backup_sources backup_sources_find(const struct invocation *invocation)
     return sources;
 }
 
+bool backup_sources_have_data(const struct backup_sources *sources)
+{
+    for (unsigned i = 0; i < REPL_SERVERS_MAX; i++)
+        if (sources->revisions[i])
+            return true;
+    return false;
+}
+
 bool backup_sources_next(const struct invocation *invocation, struct backup_sources *sources,
                          struct url_servers *ret_server)
 {

@@ -15,6 +15,8 @@ struct backup_sources {
 
 /* Asks the servers. Prints nothing, because the download reports what is wrong with a server. */
 struct backup_sources backup_sources_find(const struct invocation *invocation);
+/* Whether any server has reported a revision. */
+bool backup_sources_have_data(const struct backup_sources *sources);
 /* Returns the best server that was not returned yet, as a list of one. False if none is left. */
 bool backup_sources_next(const struct invocation *invocation, struct backup_sources *sources,
                          struct url_servers *ret_server);

@@ -182,6 +182,20 @@ class Alone(unittest.TestCase):
             output_of(f"{BUILD}/conure-storaged", tool, files.store_of(node))
             self.assertLess(resource.getrusage(resource.RUSAGE_CHILDREN).ru_majflt - before, count / 2, tool)
 
+    def test_dump_is_complete_or_refused(self):
+        node = self.node
+        node.stop()
+        before = files.store_of(node).read_bytes()
+        node.start().put("acknowledged", "v")
+        node.shell("backup", str(node.folder / "backup"))
+        node.stop()
+        self.assertIn("acknowledged", output_of(f"{BUILD}/conure-storaged", "--dump", files.store_of(node)))
+        files.store_of(node).write_bytes(before)  # as after a crash before the checkpoint
+        for path, status, text in ((files.store_of(node), 1, "Later ones may be in"),
+                                   (node.folder / "backup", 2, "this is a backup, not a conure.db")):
+            dump = subprocess.run([f"{BUILD}/conure-storaged", "--dump", path], capture_output=True, text=True)
+            self.assertEqual((dump.returncode, dump.stdout, text in dump.stderr), (status, "", True), dump.stderr)
+
     def test_restart_after_the_error_has_passed(self):
         node = self.node
         node.stop()
@@ -596,14 +610,23 @@ class Three(unittest.TestCase):
         for _ in range(10):
             others[0].shell("put", "first", "v")
         node.spawn().wait_until("the loss", lambda: "data_lost" in json.dumps(node.status()))
-        self.assertRegex(node.output(), "event=data_lost .*stop it at once")
+        self.assertRegex(node.output(), "event=data_lost .*save its data")
         doctor = f"{BUILD}/conure-launch", "doctor", *node.command()[1:]
         advice = subprocess.run(doctor, capture_output=True, text=True)
-        self.assertRegex(" ".join(advice.stdout.split()), r"the leader lacks: stop it at once\W+Stop this node first")
-        stop = f"kill {node.child.pid} && flock {node.data}/run/launch.lock true"
-        run_from_page(node, "systemctl", {"systemctl stop conuredb": stop, "/var/lib/conuredb": str(node.data)})
-        node.stop()
+        self.assertRegex(" ".join(advice.stdout.split()), r"save its data\W+It may have the only copy")
+        paths = {"/var/lib/conuredb": str(node.data)}
+        run_from_page(node, "conure-repl --data-dir", paths)
         self.assertIn("only here", (node.folder / "kept.ndjson").read_text())
+
+        for _ in range(130):  # so that the leader's log no longer reaches the node
+            others[0].ask("PUT", "/kv/large", "v" * 1024 * 1024)
+        node.wait_until("a snapshot has replaced the data", lambda: node.ask("GET", "/kv/large?stale=true"))
+        self.assertIn("event=lost_data_kept", node.output())
+        run_from_page(node, "cp", paths)
+        self.assertIn("only here", (node.folder / "kept.ndjson").read_text())
+        self.assertIn("conure.db.lost-", subprocess.run(doctor, capture_output=True, text=True).stdout)
+        others[0].shell("delete", "large")
+        move_aside(node)
         self.add(node)
 
 

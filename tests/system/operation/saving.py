@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.error
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -102,7 +103,7 @@ class Case(unittest.TestCase):
         return done.returncode, done.stdout, done.stderr.decode()
 
     def restored_keys(self, *servers: str, is_stale: bool = False) -> list[str]:
-        code, output, errors = self.save([*servers], str(self.file), "--json")
+        code, output, errors = self.save([*servers], str(self.file), "--json", *["--stale"] * is_stale)
         self.assertEqual(code, 0, errors)
         self.assertEqual((json.loads(output)["stale"], WARNING in errors), (is_stale, is_stale), errors)
         data = pathlib.Path(tempfile.mkdtemp(dir=self.folder)) / "data"
@@ -111,10 +112,13 @@ class Case(unittest.TestCase):
         return [json.loads(line)["key"] for line in lines[:-1]]
 
 
-def is_marked_stale(node: Node) -> bool:
-    with node.open("/backup") as response:
-        response.read()
-        return bool(response.headers["X-Conure-Stale"] == "true")
+def status_and_mark(node: Node, path: str) -> tuple[int, str | None]:
+    try:
+        with node.open(path) as response:
+            response.read()
+            return response.status, response.headers["X-Conure-Stale"]
+    except urllib.error.HTTPError as error:
+        return error.code, None
 
 
 class Quorum(Case):
@@ -130,8 +134,13 @@ class Quorum(Case):
             second.shell("put", "late", "x")
             down = f"http://127.0.0.1:{free_ports(1)[0]}"
             self.assertEqual(self.restored_keys(down, cut_off.url, second.url), ["early", "late"])
-            self.assertEqual((is_marked_stale(cut_off), is_marked_stale(second)), (True, False))
+            self.assertEqual(status_and_mark(second, "/backup"), (200, None))
+            self.assertEqual(status_and_mark(cut_off, "/backup"), (503, None))
+            self.assertEqual(status_and_mark(cut_off, "/backup?stale=true"), (200, "true"))
             third.kill()
+            complete = self.file.read_bytes()
+            code, _, errors = self.save([cut_off.url])
+            self.assertEqual((code, "add --stale" in errors, self.file.read_bytes()), (5, True, complete), errors)
             self.assertEqual(self.restored_keys(cut_off.url, third.url, second.url, is_stale=True), ["early", "late"])
 
 
@@ -251,6 +260,7 @@ class Waits(Mocked):
             leader = cluster.leader()
             cluster.nodes[leader].put("early", "x")
             self.assertEqual(self.restored_keys(cluster.nodes[leader - 1].url), ["early"])
+            self.assertEqual(request(cluster.nodes[leader - 1].admin_socket, "GET /backup")[0], 200)
 
 
 if __name__ == "__main__":

@@ -62,7 +62,9 @@ class Case(unittest.TestCase):
     def assert_restores(self, revision, keys):
         self.await_backup(revision)
         copy = Node(BUILD, name=f"at{revision}", folder=self.node.folder)
-        self.assertIn(f"Restored {keys} keys", copy.restore(self.point / "backups", f"--at={revision}"))
+        report = copy.restore(self.point / "backups", f"--at={revision}")
+        self.assertIn(f"Restored {keys} keys", report)
+        self.assertNotIn("Start this node", report)  # it would be a second cluster
 
 
 class Mounts(Case):

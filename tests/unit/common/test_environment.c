@@ -86,10 +86,10 @@ START_TEST(test_environment_of_other_programs_does_no_harm)
         "PORT",          "SERVICE_HOST",       "SERVICE_PORT",        "SERVICE_PORT_HTTP",
         "PORT_8081_TCP", "PORT_8081_TCP_ADDR", "PORT_8081_TCP_PROTO", "PORT_8081_TCP_PORT"};
     static const char *const own[] = {
-        "BENCH",   "BIN",      "DOWNLOADS", "FAULT",       "FENCE",      "KEEP",
-        "LOG",     "NIGHTLY",  "NUMBER",    "PREVIOUS",    "RESTARTS",   "SANDBOX",
-        "TEST_SEED", "TOKEN",    "SHARED_FD", "FILES",       "TEST_DATA",  "SERVER",
-        "SERVERS", "SETTINGS", "CACERT",    "CLIENT_CERT", "CLIENT_KEY", "NEW", "VERSION", "URL", "PASSWORD", "IMAGE_TAG"};
+        "BENCH",       "BIN",        "DOWNLOADS", "FAULT",    "FENCE",   "KEEP",      "LOG",
+        "NIGHTLY",     "NUMBER",     "PREVIOUS",  "RESTARTS", "SANDBOX", "TEST_SEED", "TOKEN",
+        "SHARED_FD",   "FILES",      "TEST_DATA", "SERVER",   "SERVERS", "SETTINGS",  "CACERT",
+        "CLIENT_CERT", "CLIENT_KEY", "NEW",       "VERSION",  "URL",     "PASSWORD",  "IMAGE_TAG"};
     static struct config before;
     char name[64];
     use_file("");

@@ -98,41 +98,29 @@ START_TEST(test_backups_consist_of_all_parts)
 }
 END_TEST
 
-static void expect_backup(bool is_stale)
+static void expect_backup(bool is_stale, int status)
 {
     store.parts = 0;
-    struct fixture_answer answer = fixture_do(&fixture, "GET /backup", NULL, NULL);
-    ck_assert_int_eq(answer.status, 200);
+    struct fixture_answer answer =
+        fixture_do(&fixture, is_stale ? "GET /backup?stale=true" : "GET /backup", NULL, NULL);
+    ck_assert_int_eq(answer.status, status);
     ck_assert_int_eq(fixture_has_line(&answer, "X-Conure-Stale: true"), is_stale);
+    ck_assert_int_eq(store.parts > 0, status == 200);
     fixture_answer_free(&answer);
 }
 
-START_TEST(test_backups_catch_up_or_say_that_they_are_stale)
+START_TEST(test_backups_catch_up_unless_a_stale_one_is_wanted)
 {
     open_fixture(false);
     fixture.index = 4711;
-    expect_backup(false);
+    expect_backup(false, 200);
     ck_assert_uint_eq(store.opened_at, 4711);
-    store.read_status = PROTO_STATUS_TIMEOUT;
-    expect_backup(true);
-    store.read_status = PROTO_STATUS_OK;
-    fixture_follow(&fixture, "http://127.0.0.1:1");
-    expect_backup(true);
     fixture.status = PROTO_STATUS_UNAVAILABLE;
-    expect_backup(true);
-    fixture_close(&fixture);
-}
-END_TEST
-
-START_TEST(test_backups_wait_while_raftd_is_silent)
-{
-    open_fixture(false);
-    fixture.silent = true;
-    int fd = fixture_send(&fixture, "GET /backup HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    ck_assert_uint_eq(store.parts, 0);
-    clock_advance_us((uint64_t)HTTPD_OPTIONAL_QUORUM_MS_MAX * 1000);
-    wait_until(&store.parts, 3);
-    close(fd);
+    expect_backup(false, 503);
+    expect_backup(true, 200);
+    fixture_follow(&fixture, "http://127.0.0.1:1");
+    expect_backup(false, 307);
+    expect_backup(true, 200);
     fixture_close(&fixture);
 }
 END_TEST
@@ -226,6 +214,6 @@ END_TEST
 
 UNIT_MAIN("backups", test_backups_yield_to_writes_by_the_duration_of_a_part,
           test_backups_close_a_view_that_was_opened_too_late, test_backups_consist_of_all_parts,
-          test_backups_catch_up_or_say_that_they_are_stale, test_backups_wait_while_raftd_is_silent,
+          test_backups_catch_up_unless_a_stale_one_is_wanted,
           test_backups_close_the_view_when_the_client_has_its_answer,
           test_backups_end_when_the_client_may_not_read_any_more)
