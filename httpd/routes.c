@@ -1,6 +1,7 @@
 #include "httpd/routes.h"
 
 #include "httpd/api/backups.h"
+#include "httpd/api/erasure.h"
 #include "httpd/api/kv.h"
 #include "httpd/api/lease_lists.h"
 #include "httpd/api/leases.h"
@@ -40,6 +41,7 @@ static const char *const watch_parameters[] = {"key",      "prefix",  "from",   
                                                "event",    "times",   "authors", "keys_only",
                                                "previous", "initial", NULL};
 static const char *const backup_parameters[] = {"etcd", "stale", NULL};
+static const char *const until_parameter[] = {"until", NULL};
 static const char *const force_parameter[] = {"force", NULL};
 static const char *const since_parameter[] = {"since", NULL};
 static const char *const ready_parameters[] = {"verbose", "codes", "exclude", NULL};
@@ -80,6 +82,7 @@ const struct route routes[] = {
     {"/watch",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     watch_parameters,  0,                    watches_prepare,     watches_serve},
 
     {"/backup",       ROUTE_EXACT, READ_METHODS,  ACCESS_CLUSTER,  backup_parameters, 0,                    backups_prepare,     backups_serve},
+    {"/history",      ROUTE_EXACT, METHOD_DELETE, ACCESS_CLUSTER,  until_parameter,   0,                    erasure_prepare,     serve_write},
     {"/scrub",        ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                scrub_serve_start},
     {"/scrub",        ROUTE_EXACT, READ_METHODS,  ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                scrub_serve_show},
     {"/join",         ROUTE_EXACT, METHOD_POST,   ACCESS_JOIN,     no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_join},

@@ -5,7 +5,7 @@
  * one who has started the node with sudo.
  *
  * TCP has no SO_PEERCRED, but sock_diag(7) finds a socket by its addresses. A socket that its process
- * has closed belongs to nobody, although the kernel may report root for it. */
+ * has closed has no owner, although the kernel may report root for it. */
 #pragma once
 
 #include "common/error.h"

@@ -69,3 +69,8 @@ const struct format count_versions_format = {0, MEMBERS(TAG(COMMAND_COUNT_VERSIO
 
 const struct format compact_format = {
     sizeof(struct forget_before), MEMBERS(TAG(COMMAND_COMPACT), MEMBER(forget_before, revision))};
+
+const struct format erase_history_format = {sizeof(struct erase_history),
+                                            MEMBERS(TAG(COMMAND_ERASE_HISTORY),
+                                                    MEMBER(erase_history, revision),
+                                                    MEMBER(erase_history, compacts))};

@@ -91,3 +91,12 @@ struct forget_before {
     uint64_t revision;
 };
 COMMAND_FORMAT(compact, forget_before)
+
+/* Erases the values that were replaced or deleted up to the revision from each member's history. The result
+ * is REFUSED if the revision is in the future. Otherwise it is OK, or that of the COMPACT. */
+struct erase_history {
+    uint64_t revision; /* ERASE_HISTORY_ALL: that before this entry */
+    bool compacts;     /* it also is a COMPACT */
+};
+COMMAND_FORMAT(erase_history, erase_history)
+#define ERASE_HISTORY_ALL UINT64_MAX

@@ -71,6 +71,10 @@ static const struct command table[] = {
      "--glob, --deleted or --author, restore the keys that match one or more patterns",
      "--at --prefix --glob --deleted --author --dry-run --yes " FORMATS, 1, REPL_WORDS_MAX,
      command_revert, true, true},
+    {"erase-history", "REVISION",
+     "erase all values that were replaced or deleted up to REVISION, or up to \"now\", on all "
+     "members",
+     "--yes --json", 1, 1, command_erase_history, false, true},
     {"lease", "ACTION [TTL|ID]",
      "manage leases, which make keys expire together; the actions are \"create TTL\", "
      "\"list\", \"renew ID\", \"show ID\" and \"delete ID\"",

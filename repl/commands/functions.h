@@ -17,6 +17,7 @@ command_fn command_pull;                             /* files/pull.c */
 command_fn command_env;                              /* files/env.c */
 command_fn command_log;                              /* history/log.c */
 command_fn command_diff, command_revert;             /* history/revert.c */
+command_fn command_erase_history;                    /* history/erase.c */
 command_fn command_lease;                            /* locks/lease.c */
 command_fn command_lock, command_elect;              /* locks/lock.c */
 command_fn command_locks, command_lease_list;        /* locks/locks.c */

@@ -8,6 +8,10 @@
  * 0      8    revision
  * 8      4    ordinal. The block begins with this change or a later one
  *
+ * A CLOCK record has the key of its block with one more byte, which is 1. Its value is the time of an
+ * ENTRY_CLOCK that no change had followed when the block was written. After a restart, the next change
+ * gets that time. Readers of changes skip the record like a value.
+ *
  * KEY of the name of an author (authors.h), which is the value of the record. Names precede all blocks.
  * The first one makes the format version of the file PAGE_FORMAT_AUTHORS
  * OFFSET SIZE FIELD
@@ -103,6 +107,7 @@ static inline void change_set_author(struct change *change, struct bytes name)
 
 #define CHANGE_KEY_BYTES 12u
 #define CHANGE_VALUE_KEY_BYTES (CHANGE_KEY_BYTES + 1)
+#define CHANGE_KEY_CLOCK 1u /* the last byte */
 /* Two blocks fill a leaf. */
 #define CHANGE_BLOCK_BYTES_MAX (RECORD_BYTES_MAX - LEAF_RECORD_BYTES - CHANGE_KEY_BYTES)
 #define CHANGE_BLOCK_HEADER_BYTES 8u
@@ -110,9 +115,17 @@ static inline void change_set_author(struct change *change, struct bytes name)
  * its first block begins with this ordinal, which makes that revision incomplete. No other block that has
  * nothing before it begins within a revision. */
 #define CHANGE_ORDINAL_COMPACTED 2u
+/* An erasure leaves the changes of its revision in that form too, and adds this bit to their ordinals. */
+#define CHANGE_ORDINAL_ERASED (1u << 31)
 
 _Static_assert(CHANGE_BLOCK_HEADER_BYTES + LIMIT_KEY_BYTES_CAP + 96 < CHANGE_BLOCK_BYTES_MAX,
                "a change without the replaced value fits a block");
+
+static inline bool change_is_block(const struct tree_record *record)
+{
+    return record->key.length == CHANGE_KEY_BYTES &&
+           record->value.length >= CHANGE_BLOCK_HEADER_BYTES;
+}
 
 /* The last change that was written to a block or read from it. */
 struct change_place {

@@ -47,15 +47,19 @@ uint64_t change_log_oldest(const struct view *view)
     return place.revision + (place.ordinal > 0);
 }
 
-bool change_log_begins_compacted(const struct view *view, uint64_t revision)
+bool change_log_begins_compacted(const struct view *view, struct log_position at)
 {
     struct cursor cursor = cursor_of_tree(view, TREE_HISTORY);
-    struct change_key key = change_key_of(revision, CHANGE_ORDINAL_COMPACTED);
     struct tree_record first;
-    return is_complete(view) && !seek_first_block(&cursor) && !cursor_peek(&cursor, &first) &&
-           !node_compare(first.key, (struct bytes){key.bytes, CHANGE_KEY_BYTES}) &&
-           first.value.length >= CHANGE_BLOCK_HEADER_BYTES && !first.is_overflow &&
-           !wire_load_u64(first.value.bytes);
+    if (!is_complete(view) || seek_first_block(&cursor) || cursor_peek(&cursor, &first) ||
+        !change_is_block(&first) || first.is_overflow)
+        return false;
+    struct change_place place = change_place_of(first.key.bytes);
+    if (place.revision != at.revision)
+        return false;
+    if (place.ordinal == CHANGE_ORDINAL_ERASED) /* a reader from before has lost its place */
+        return !at.ordinal || at.ordinal >= CHANGE_ORDINAL_ERASED;
+    return place.ordinal + 1 == CHANGE_ORDINAL_COMPACTED && !wire_load_u64(first.value.bytes);
 }
 
 /* Less than proto/contracts/revisions.h skips, because the client may know revisions of a cluster that was

@@ -31,8 +31,8 @@ struct change_cursor {
 uint64_t change_log_oldest(const struct view *view);
 
 /* Whether this revision precedes the oldest one, and has all its changes except for their replaced values
- * (CHANGE_ORDINAL_COMPACTED). Cursors can then begin there. */
-bool change_log_begins_compacted(const struct view *view, uint64_t revision);
+ * (CHANGE_ORDINAL_COMPACTED, CHANGE_ORDINAL_ERASED). Cursors can then begin there. */
+bool change_log_begins_compacted(const struct view *view, struct log_position at);
 
 /* A restored cluster has skipped revisions (proto/contracts/revisions.h), which the old one may have given to
  * changes after the backup. If a client that has seen everything before `revision` may have seen such

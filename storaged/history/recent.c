@@ -72,10 +72,16 @@ void history_free(struct history *history)
     free(history);
 }
 
+void history_drop_before(struct history *history, uint64_t index)
+{
+    while (history->first < history->end &&
+           (*slot(history, history->first))->change.revision < index)
+        free(take_oldest(history));
+}
+
 void history_reset(struct history *history, uint64_t index)
 {
-    while (history->first < history->end)
-        free(take_oldest(history));
+    history_drop_before(history, UINT64_MAX);
     history->extra.bytes = 0;
     history->oldest = index + 1;
 }

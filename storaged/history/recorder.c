@@ -13,7 +13,7 @@ uint64_t recorder_size_of(const struct tree_record *record)
     return record_bytes(record) + SLOT_BYTES + run * PAGE_BYTES;
 }
 
-static int put_record(struct recorder *recorder, const struct tree_record *record)
+int recorder_put(struct recorder *recorder, const struct tree_record *record)
 {
     struct tree_path path;
     pager_expect_long_life(recorder->tree->pager, true);
@@ -36,8 +36,23 @@ static void begin_block(struct recorder *recorder, uint64_t revision, uint32_t o
     recorder->block.length = 0;
     wire_put_u64(&recorder->block, recorder->written_bytes);
     recorder->is_changed = false;
-    recorder->begun_ms = 0;
+    recorder->begun_ms = recorder->clock_bytes = 0;
     recorder->block_bytes = recorder->values_bytes = recorder->copied_bytes = 0;
+}
+
+static int put_clock(struct recorder *recorder)
+{
+    struct change_key key = recorder->key;
+    uint8_t time[sizeof(recorder->clock_ms)];
+    key.bytes[CHANGE_KEY_BYTES] = CHANGE_KEY_CLOCK;
+    wire_store_u64(time, recorder->clock_ms);
+    struct tree_record record =
+        record_of((struct bytes){key.bytes, CHANGE_VALUE_KEY_BYTES}, recorder->last.revision,
+                  (struct bytes){time, sizeof(time)});
+    recorder->written_bytes -= recorder->clock_bytes;
+    recorder->clock_bytes = recorder_size_of(&record);
+    recorder->has_new_clock = false;
+    return recorder_put(recorder, &record);
 }
 
 /* Without a block, the tree would not tell where the history begins. */
@@ -51,7 +66,8 @@ int recorder_flush(struct recorder *recorder)
     recorder->written_bytes -= recorder->block_bytes; /* of the record that is being replaced */
     recorder->block_bytes = recorder_size_of(&record);
     recorder->is_changed = false;
-    return put_record(recorder, &record);
+    int code = recorder_put(recorder, &record);
+    return !code && recorder->has_new_clock ? put_clock(recorder) : code;
 }
 
 /* Deletes old changes up to twice as fast as new ones are written. An overflow run counts when it is
@@ -82,7 +98,7 @@ static int put_value(struct recorder *recorder, const struct change *change,
         record = record_of(key_bytes, old->revision, old->value);
     recorder->values_bytes += recorder_size_of(&record);
     recorder->copied_bytes += old->is_overflow ? record_bytes(&record) : recorder_size_of(&record);
-    return put_record(recorder, &record);
+    return recorder_put(recorder, &record);
 }
 
 static int put_author(struct recorder *recorder, struct change *change)
@@ -98,7 +114,7 @@ static int put_author(struct recorder *recorder, struct change *change)
         record_of((struct bytes){key.bytes, AUTHOR_KEY_BYTES}, change->author_id, name);
     recorder->values_bytes += recorder_size_of(&record);
     recorder->copied_bytes += recorder_size_of(&record);
-    return put_record(recorder, &record);
+    return recorder_put(recorder, &record);
 }
 
 /* Whether the newest block ends before a change at this time, even if that would fit. */
@@ -114,6 +130,7 @@ int recorder_add(struct recorder *recorder, const struct change *change,
                  const struct tree_record *old, size_t value_bytes)
 {
     struct change added = *change;
+    recorder->has_new_clock = false;
     int code = added.author_bytes ? put_author(recorder, &added) : 0;
     if (code)
         return code;
@@ -155,7 +172,7 @@ int recorder_stop(struct recorder *recorder)
     wire_store_u64(value, recorder->written_bytes);
     struct tree_record record =
         record_of((struct bytes){key, sizeof(key)}, 0, (struct bytes){value, sizeof(value)});
-    return put_record(recorder, &record);
+    return recorder_put(recorder, &record);
 }
 
 int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_space)
@@ -172,11 +189,21 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
     return 0;
 }
 
-int recorder_set_back(struct recorder *recorder, uint64_t index)
+int recorder_end_block(struct recorder *recorder, uint64_t index)
 {
     int code = recorder_flush(recorder);
     begin_block(recorder, index, 1);
-    recorder->is_changed = true;
+    recorder->is_changed = recorder->has_new_clock = true;
+    return code;
+}
+
+/* The times within a block never decrease, so the latest one is that to continue with. */
+int recorder_set_clock(struct recorder *recorder, uint64_t index, uint64_t time_ms)
+{
+    int code = time_ms < recorder->clock_ms ? recorder_end_block(recorder, index) : 0;
+    if (time_ms != recorder->clock_ms)
+        recorder->is_changed = recorder->has_new_clock = true;
+    recorder->clock_ms = time_ms;
     return code;
 }
 
@@ -261,22 +288,15 @@ static enum fate fate_of(const struct recorder *recorder, const struct tree_posi
     return recorder_bytes(recorder) > recorder_limit_bytes(recorder) ? DROP : KEEP;
 }
 
-/* Skips the names of authors. Returns 0, 1 if nothing follows them, or -EBADMSG. */
-static int peek_first(const struct recorder *recorder, struct tree_position *ret_position,
-                      struct tree_record *ret_record)
+int recorder_peek_first(const struct recorder *recorder, struct tree_position *ret_position,
+                        struct tree_record *ret_record)
 {
     *ret_position = position_in(recorder->tree);
     int code = position_seek(ret_position, change_blocks_begin(), CURSOR_AT_OR_AFTER);
     return code ? code : position_peek(ret_position, ret_record);
 }
 
-static bool is_block(const struct tree_record *record)
-{
-    return record->key.length == CHANGE_KEY_BYTES &&
-           record->value.length >= CHANGE_BLOCK_HEADER_BYTES;
-}
-
-static int remove_at(struct recorder *recorder, struct tree_position *position)
+int recorder_remove_at(struct recorder *recorder, struct tree_position *position)
 {
     recorder->on_deleted(recorder->context);
     position->path.found = true;
@@ -297,14 +317,14 @@ static int delete_author(struct recorder *recorder, uint64_t *bytes)
         code = position_peek(&position, &name);
     if (code || name.key.length != AUTHOR_KEY_BYTES)
         return code ? code : 1;
-    code = peek_first(recorder, &first, &block);
+    code = recorder_peek_first(recorder, &first, &block);
     if (code < 0)
         return code;
     if (recorder->is_on &&
         name.revision + AUTHORS_WINDOW >= change_place_of(block.key.bytes).revision)
         return 1;
     *bytes += recorder_size_of(&name);
-    return remove_at(recorder, &position);
+    return recorder_remove_at(recorder, &position);
 }
 
 /* The same for the first block and its values, if it exceeds a limit. */
@@ -312,7 +332,7 @@ static int delete_block(struct recorder *recorder, uint64_t now_ms, uint64_t *by
 {
     struct tree_position position;
     struct tree_record record;
-    int code = peek_first(recorder, &position, &record);
+    int code = recorder_peek_first(recorder, &position, &record);
     if (code)
         return code;
     enum fate fate = fate_of(recorder, &position, &record, now_ms);
@@ -322,11 +342,11 @@ static int delete_block(struct recorder *recorder, uint64_t now_ms, uint64_t *by
         recorder->deleted_bytes += recorder_size_of(&record);
         recorder->dropped_bytes += fate == DROP ? recorder_size_of(&record) : 0;
         *bytes += recorder_size_of(&record);
-        code = remove_at(recorder, &position);
+        code = recorder_remove_at(recorder, &position);
         if (!code)
-            code = peek_first(recorder, &position, &record);
+            code = recorder_peek_first(recorder, &position, &record);
     } while (!code && record.key.length == CHANGE_VALUE_KEY_BYTES);
-    if (!code && is_block(&record))
+    if (!code && change_is_block(&record))
         recorder->deleted_bytes = wire_load_u64(record.value.bytes);
     if (code == 1) {
         recorder->deleted_bytes = recorder->written_bytes;
@@ -378,14 +398,21 @@ static uint64_t time_of_last_change(struct bytes block, struct change_place plac
     return place.time_ms;
 }
 
-/* Determines the sizes, and whether the history is complete. Returns 0, 1 if the records are not
+static bool is_clock(const struct tree_record *record)
+{
+    return record->key.length == CHANGE_VALUE_KEY_BYTES &&
+           record->key.bytes[CHANGE_KEY_BYTES] == CHANGE_KEY_CLOCK &&
+           record->value.length == sizeof(uint64_t);
+}
+
+/* Determines the sizes, the time, and whether the history is complete. Returns 0, 1 if the records are not
  * valid, or -EBADMSG. */
 static int read_ends(struct recorder *recorder)
 {
     struct tree_position position;
     struct tree_record record;
-    int code = peek_first(recorder, &position, &record);
-    if (code || !is_block(&record))
+    int code = recorder_peek_first(recorder, &position, &record);
+    if (code || !change_is_block(&record))
         return code ? code : 1;
     recorder->deleted_bytes = wire_load_u64(record.value.bytes);
     code = position_edge(&position, BACKWARD);
@@ -393,14 +420,16 @@ static int read_ends(struct recorder *recorder)
         recorder->written_bytes += recorder_size_of(&record);
         if (record.key.length == CHANGE_KEY_BYTES)
             break;
+        if (is_clock(&record))
+            recorder->clock_ms = wire_load_u64(record.value.bytes);
         code = position_step(&position, BACKWARD); /* the last block has values */
     }
-    if (code || !is_block(&record))
+    if (code || !change_is_block(&record))
         return code ? code : 1;
     recorder->written_bytes += wire_load_u64(record.value.bytes);
     struct change_place place = change_place_of(record.key.bytes);
     recorder->is_on = place.revision != UINT64_MAX;
-    recorder->opened_ms = time_of_last_change(record.value, place);
+    recorder->clock_ms = MAX(recorder->clock_ms, time_of_last_change(record.value, place));
     return 0;
 }
 
@@ -408,7 +437,8 @@ int recorder_open(struct recorder *recorder, struct tree *tree, uint64_t applied
 {
     recorder->tree = tree;
     recorder->is_on = false;
-    recorder->written_bytes = recorder->deleted_bytes = recorder->opened_ms = 0;
+    recorder->written_bytes = recorder->deleted_bytes = recorder->clock_ms = 0;
+    recorder->has_new_clock = false;
     recorder->bound = (struct time_bound){0};
     author_cache_clear(&recorder->authors);
     int code = tree->root.number ? read_ends(recorder) : 0;

@@ -13,6 +13,7 @@
 
 #include "storaged/history/authors.h"
 #include "storaged/history/change_block.h"
+#include "storaged/tree/position.h"
 #include "storaged/tree/tree.h"
 
 /* A block ends if its replaced values that are records of their own exceed this size, because all
@@ -47,8 +48,10 @@ struct recorder {
     uint64_t copied_bytes; /* the same, but with the overflow runs of new values, not old ones */
     struct change_place last;
     struct author_cache authors;
-    uint64_t opened_ms; /* the time of the last change when the history was opened; 0: unknown */
-    struct time_bound bound; /* from the first time since then, or from the last that decreased */
+    uint64_t clock_ms;       /* store_clock_ms */
+    bool has_new_clock;      /* neither a change nor a CLOCK record has that time */
+    uint64_t clock_bytes;    /* size of the block's CLOCK record; 0: it has none */
+    struct time_bound bound; /* from the first time since the opening, or the last that decreased */
 };
 
 /* All functions return 0, or -EBADMSG if a page is damaged. recorder_trim has another result. */
@@ -63,15 +66,22 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
  * belongs to the history. `value_bytes` is the length of the new value. */
 int recorder_add(struct recorder *recorder, const struct change *change,
                  const struct tree_record *old, size_t value_bytes);
-/* The changes before entry `index` may be dated later than those that follow. Begins a block and leaves
- * it in the tree even without changes, so that opened_ms will not be such a time. */
-int recorder_set_back(struct recorder *recorder, uint64_t index);
+/* The entry `index` and those that follow have this time. 0: it is unknown. */
+int recorder_set_clock(struct recorder *recorder, uint64_t index, uint64_t time_ms);
+/* Ends the newest block before the entry `index`. The next one gets into the tree even without changes. */
+int recorder_end_block(struct recorder *recorder, uint64_t index);
 /* Gives up the history, which recorder_trim then deletes. */
 int recorder_stop(struct recorder *recorder);
 int recorder_flush(struct recorder *recorder);
 /* Deletes about `bytes` of the oldest changes while the history exceeds a limit. Returns 1 if nothing
  * more has to be deleted. */
 int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes);
+
+/* For eraser.c. The first function skips the names of authors, and returns 1 if nothing follows them. */
+int recorder_peek_first(const struct recorder *recorder, struct tree_position *ret_position,
+                        struct tree_record *ret_record);
+int recorder_remove_at(struct recorder *recorder, struct tree_position *position);
+int recorder_put(struct recorder *recorder, const struct tree_record *record);
 
 /* The size above which compacted changes are deleted. */
 uint64_t recorder_kept_bytes(const struct recorder *recorder);

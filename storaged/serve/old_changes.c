@@ -92,6 +92,8 @@ void watch_reply_add(const struct watch *watch, struct buffer *into, const struc
         lineage_describe(&added, change->old_revision, &change->old_lineage, change->lease);
     else if (watch->with_replaced)
         added.replaced_lineage.lease = change->old_lineage.lease;
+    if (change->ordinal & CHANGE_ORDINAL_ERASED)
+        added.replaced_revision = added.replaced_value_bytes = 0;
     if (watch->with_authors) {
         added.author = change->author;
         added.author_bytes = change->author_bytes;
@@ -258,8 +260,10 @@ static int work(struct old_watch *watch, const struct view *view)
 static uint64_t first_available(const struct old_watch *watch, const struct view *view)
 {
     uint64_t oldest = change_log_oldest(view);
-    if (watch->watch.with_lineage && watch->watch.from + 1 == oldest &&
-        change_log_begins_compacted(view, watch->watch.from))
+    struct log_position begin = {watch->watch.from, watch->watch.skip};
+    if (watch->watch.with_lineage && begin.revision + 1 == oldest &&
+        change_log_begins_compacted(view,
+                                    watch->next.revision == begin.revision ? watch->next : begin))
         return watch->watch.from;
     uint64_t restored = watch->work.count > 1 || watch->watch.from < oldest
                             ? 0

@@ -123,7 +123,7 @@ int apply_key_command(struct apply *apply, const struct command *command,
                             .kind = put                  ? WATCH_PUT
                                     : apply->is_expiring ? WATCH_EXPIRE
                                                          : WATCH_DELETE,
-                            .time_ms = store->clock_ms,
+                            .time_ms = store->recorder.clock_ms,
                             .key = key,
                             .old_revision = old.revision};
     change_set_author(&change, apply->author);
@@ -265,11 +265,9 @@ static int apply_command(struct store *store, const struct apply_entry *entry, u
 
 static int apply_clock(struct store *store, uint64_t time_ms, uint64_t index)
 {
-    bool is_set_back = time_ms < store->clock_ms;
-    store->clock_ms = time_ms;
-    if (is_set_back || !store->recorder.bound.revision)
+    if (time_ms < store->recorder.clock_ms || !store->recorder.bound.revision)
         store->recorder.bound = (struct time_bound){index, time_ms};
-    return is_set_back ? recorder_set_back(&store->recorder, index) : 0;
+    return recorder_set_clock(&store->recorder, index, time_ms);
 }
 
 static int apply_entry(struct store *store, const struct apply_entry *entry, uint64_t index,
@@ -279,7 +277,7 @@ static int apply_entry(struct store *store, const struct apply_entry *entry, uin
         recorder_begin_entry(&store->recorder, index, !pager_is_short_of_space(store->pager));
     if (code)
         return code;
-    if (entry->kind == ENTRY_CLOCK && entry->data_bytes == sizeof(store->clock_ms))
+    if (entry->kind == ENTRY_CLOCK && entry->data_bytes == sizeof(uint64_t))
         code = apply_clock(store, wire_load_u64(entry->data), index);
     else if (entry->kind == ENTRY_CONFIGURATION)
         code = apply_configuration(store, entry);

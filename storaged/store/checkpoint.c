@@ -76,7 +76,7 @@ void store_fill_status(struct store *store, struct store_status *status)
         .health = store_health(store),
         .applied_index = store->applied_index,
         .applied_term = store->applied_term,
-        .clock_ms = store->clock_ms,
+        .clock_ms = store->recorder.clock_ms,
         .durable_index = store->durable_index,
         .keys = store->keys,
         .file_bytes = pager_pages(store->pager) * PAGE_BYTES,
@@ -304,7 +304,7 @@ static int settle_memtable(struct store *store, unsigned leaves_max)
 /* Deleting a long history may take any number of checkpoints, and the file shrinks after them. */
 static int trim_history(struct store *store, unsigned leaves_max)
 {
-    int code = recorder_trim(&store->recorder, store->clock_ms, leaves_max * PAGE_BYTES);
+    int code = recorder_trim(&store->recorder, store->recorder.clock_ms, leaves_max * PAGE_BYTES);
     if (!code)
         store->shrink_commits = SHRINK_COMMITS;
     return code;

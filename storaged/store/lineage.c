@@ -109,7 +109,7 @@ int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index, uint64_t compacted)
                                     (struct bytes){value, compacted ? sizeof(value) : 0}));
 }
 
-static int apply_compact(struct apply *apply, const struct forget_before *compact)
+int lineage_compact(struct apply *apply, const struct forget_before *compact)
 {
     struct store *store = apply->store;
     struct system_key key = system_key_of('C', NULL, NULL);
@@ -126,7 +126,7 @@ static int apply_compact(struct apply *apply, const struct forget_before *compac
                       (struct bytes){value, sizeof(value)});
 }
 
-COMMAND_HANDLER(COMPACT, forget_before, compact_decode, apply_compact,
+COMMAND_HANDLER(COMPACT, forget_before, compact_decode, lineage_compact,
                 NO_SCOUT("it needs one leaf, every few minutes"), PUTS_NO_KEY);
 
 void lineage_open(struct store *store)

@@ -63,6 +63,9 @@ int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index, uint64_t compacted)
 void lineage_open(struct store *store);
 /* The oldest revision that clients of etcd may read; 0: any. */
 uint64_t lineage_oldest(const struct store *store);
+struct apply;
+/* The handler of COMPACT. */
+int lineage_compact(struct apply *apply, const struct forget_before *compact);
 /* Precedes the change of a key, whose record is `old` or zeros. Determines change->old_lineage and
  * the origin for the new record. May change system records. */
 int lineage_count(struct store *store, const struct tree_record *old, struct change *change,

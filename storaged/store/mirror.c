@@ -35,7 +35,7 @@ void mirror_open(struct store *store)
 
 void mirror_begin(struct store *store, uint64_t now_ms)
 {
-    store->clock_ms = MAX(store->clock_ms, now_ms);
+    store->recorder.clock_ms = MAX(store->recorder.clock_ms, now_ms);
 }
 
 int mirror_change(struct store *store, const struct command *command,

@@ -29,7 +29,6 @@ struct store {
     uint64_t keys;
     uint64_t applied_index, applied_term;
     uint64_t found_index; /* applied_index of the file when it was opened */
-    uint64_t clock_ms;    /* store_clock_ms */
     uint64_t durable_index, freezing_index;
     uint8_t state_hash[16];
     /* The last index with a state hash (STORE_MARK_ENTRIES) since the file was opened; 0: none. */

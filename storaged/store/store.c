@@ -71,7 +71,6 @@ static int store_open_history(struct store *store, struct error *error)
     store->recorder.on_deleted = on_history_deleted;
     store->recorder.context = store;
     int code = recorder_open(&store->recorder, &store->trees[TREE_HISTORY], store->applied_index);
-    store->clock_ms = store->recorder.opened_ms;
     history_reset(store->history, store->applied_index);
     /* Both depend on the size of the history. */
     store_read_disk_space(store);
@@ -422,13 +421,13 @@ struct time_bound store_time_bound(const struct store *store)
 int store_forget_clock(struct store *store)
 {
     struct pager_task task = pager_begin_task(store->pager);
-    store->clock_ms = 0;
-    return store_end_change(store, task, recorder_set_back(&store->recorder, store->applied_index));
+    return store_end_change(store, task,
+                            recorder_set_clock(&store->recorder, store->applied_index, 0));
 }
 
 uint64_t store_clock_ms(const struct store *store)
 {
-    return store->clock_ms;
+    return store->recorder.clock_ms;
 }
 
 const char *store_damage(const struct store *store)

@@ -137,6 +137,18 @@ class History(unittest.TestCase):
             self.etcd.v3("kv/put", key=b"a")
             change(self.etcd, self.rng, 20)
 
+    def test_physical_compaction_of_both(self) -> None:
+        change(self.etcd, self.rng, 60)
+        self.save()
+        node = self.restore()
+        last = revision_of(self.etcd)
+        # etcd before 3.4.34 loses the deletions of the compacted revision.
+        deleting = {int(event["kv"]["mod_revision"]) for event in events_from(self.etcd, 2, last) if "type" in event}
+        for revision in sorted(self.rng.sample(sorted(set(range(2, last)) - deleting), 4)):
+            for member in node, self.etcd:
+                member.v3("kv/compaction", revision=revision, physical=True)
+            self.compare(node, revision - 1)
+
     def test_interrupted_compaction(self) -> None:
         """The edited file has scheduled a second compaction, and removed nothing for it yet."""
         first = self.compact()

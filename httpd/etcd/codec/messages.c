@@ -143,7 +143,8 @@ SCHEMA(txn_request, LIST(txn_request, 1, compare, compare),
 SCHEMA(txn_response, HEADER(txn_response), FIELD(txn_response, 2, succeeded),
        LIST(txn_response, 3, responses, response_op));
 
-SCHEMA(compaction_request, FIELD(compaction_request, 1, revision));
+SCHEMA(compaction_request, FIELD(compaction_request, 1, revision),
+       FIELD(compaction_request, 2, physical));
 
 /* ---- Watch ---- */
 

@@ -162,6 +162,7 @@ extern const struct schema etcd_txn_response_schema;
 
 struct etcd_compaction_request {
     int64_t revision;
+    bool physical;
 };
 extern const struct schema etcd_compaction_request_schema;
 

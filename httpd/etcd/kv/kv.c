@@ -66,7 +66,10 @@ static void encode_compact(const struct request *request, struct buffer *into)
     const struct call *call = request->data;
     const struct etcd_compaction_request *compaction = call->message;
     uint64_t revision = compaction->revision > 0 ? (uint64_t)compaction->revision : 0;
-    compact_encode(into, &(struct forget_before){revision});
+    if (compaction->physical)
+        erase_history_encode(into, &(struct erase_history){revision, .compacts = true});
+    else
+        compact_encode(into, &(struct forget_before){revision});
 }
 
 static void answer_compact(struct request *request, const struct result_record *record)
@@ -89,8 +92,11 @@ void kv_serve_compact(struct request *request)
     struct problem problem;
     if (!call)
         return;
+    const struct etcd_compaction_request *compaction = call->message;
     call->write =
-        (struct write){.kind = &kind, .operation = COMMAND_COMPACT, .may_use_reserve = true};
+        (struct write){.kind = &kind,
+                       .operation = compaction->physical ? COMMAND_ERASE_HISTORY : COMMAND_COMPACT,
+                       .may_use_reserve = true};
     if (access_check_all(request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else

@@ -13,7 +13,7 @@ KEYS = [b"a", b"a/1", b"a/2", b"a/3", b"b", b"b/1", b"b/2", b"c", b"c/1", b"\xff
 PREFIXES = [b"", b"a", b"a/", b"b", b"c/"]
 NAMES = [b"root", b"root", b"ann", b"bob", b""]
 # The MESSAGES_VERSION that has added an operation. Earlier releases must not get it.
-SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12}
+SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12, 35: 14}
 
 
 def pack(layout, *numbers):
@@ -176,6 +176,8 @@ class Entries:
                 blob(self.pick(b"0", b"a", b"b")) + blob(self.pick(b"", b"\0", b"b")))
 
     def housekeeping(self):
+        if 35 in self.operations and self.chance(0.2):
+            return pack("BQB", 35, self.revision(), self.below(2))
         return self.pick(b"\x0e", pack("BQ", 16, self.revision()), pack("BQ", 8, self.revision()))
 
     def unknown(self):

@@ -27,8 +27,8 @@ STATE_MUTANTS = [
          "fresh.has_hash_key = store->has_hash_key; memcpy(fresh.hash_key, store->hash_key, 32); *store = fresh;"),
     ]),
     ("state: the clock is unknown after a snapshot", None, VERIFY, "test_facts_follow_a_snapshot", [
-        ("storaged/store/store.c", "store->clock_ms = store->recorder.opened_ms;",
-         "store->clock_ms = store->replacements ? 0 : store->recorder.opened_ms;"),
+        ("storaged/store/store.c", "history_reset(store->history, store->applied_index);",
+         "history_reset(store->history, store->applied_index); store->recorder.clock_ms *= !store->replacements;"),
     ]),
     ("state: the recent changes are outdated after a snapshot", None, VERIFY, "test_facts_follow_a_snapshot", [
         ("storaged/store/store.c", "history_reset(store->history, store->applied_index);", ""),

@@ -52,11 +52,10 @@ static void previous_message(uint16_t number, const uint8_t *bytes, size_t lengt
 static void command(const uint8_t *bytes, size_t length)
 {
     static const struct format *const formats[] = {
-        &once_format,           &once_result_format,    &forget_format,
-        &lease_grant_format,    &lease_grant_as_format, &lease_revoke_format,
-        &lock_command_format,   &with_client_format,    &auth_change_format,
-        &user_format,           &permission_format,     &token_delete_format,
-        &compact_format,        &txn_result_format,     &command_result_format,
+        &once_format,           &once_result_format,   &forget_format,       &lease_grant_format,
+        &lease_grant_as_format, &lease_revoke_format,  &lock_command_format, &with_client_format,
+        &auth_change_format,    &user_format,          &permission_format,   &token_delete_format,
+        &compact_format,        &erase_history_format, &txn_result_format,   &command_result_format,
         &save_deadlines_format, &clear_deadline_format};
     for (unsigned i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
         struct buffer again = {0};

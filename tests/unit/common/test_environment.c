@@ -119,7 +119,7 @@ START_TEST(test_environment_with_a_typo_is_refused)
         {"CONUREDB_SEEDS", "SEEDS"},
         {"CONURE_SEEDS_LIST", "SEEDS"},
         {"CONURE_NODEID", "NODE_ID"},
-        {"CONURE_HTTP_PORT", "HTTP_ADDR"},
+        {"CONURE_HTTP_ADR", "HTTP_ADDR"},
         {"CONURE_INITIAL_TOKENFILE", "INITIAL_TOKEN_FILE"},
         {"CONURE_INITIAL_TOKEN", "INITIAL_TOKEN_FILE"},
         {"CONURE_TOKEN_FILE", "INITIAL_TOKEN_FILE"},

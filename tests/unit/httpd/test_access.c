@@ -136,6 +136,7 @@ static const struct row {
     {"POST /scrub", "", "ac"},
     {"GET /scrub", NULL, "ac"},
     {"POST /reset-clock", "", "ac"},
+    {"DELETE /history?until=now", "", "a"},
     {"GET /backup", NULL, "a"}, /* needs the rights for the cluster and for all keys */
     {"GET /tokens", NULL, "at"},
     {"POST /tokens", "{\"id\":\"x\"}", "at"},

@@ -241,6 +241,13 @@ static void try_access(void)
                                   .user = (uint8_t *)token.id, .user_bytes = 1});
 }
 
+static void try_erasure(void)
+{
+    struct buffer command = {0};
+    erase_history_encode(&command, &(struct erase_history){ERASE_HISTORY_ALL});
+    try_command(&command);
+}
+
 static void try_one_record(void)
 {
     struct buffer command = {0};
@@ -499,6 +506,7 @@ static struct kind {
     {"recent watch", try_recent_watch, 2, 0, 0, 0, true},
     {"old watch", try_old_watch, 2, 40, 150, 3, true},
     {"backup", try_backup, 1, 3, 0, 0, true},
+    {"erasure", try_erasure, 0, 2, 0, 0}, /* once at the end, because others need the history */
 };
 #define KINDS_END (kinds + sizeof(kinds) / sizeof(*kinds))
 
@@ -546,6 +554,7 @@ static void compare_all(bool has_history)
         for (struct kind *kind = kinds; kind < KINDS_END; kind++)
             for (unsigned i = 0; i < kind->weight && (has_history || !kind->needs_history); i++)
                 run_trial(kind);
+    run_trial(KINDS_END - 1);
     for (struct kind *kind = kinds; kind < KINDS_END; kind++)
         failures += kind->trials && !is_within_bounds(kind);
     (void)fprintf(stderr, "the memtable has waited after %u of %u commands\n",

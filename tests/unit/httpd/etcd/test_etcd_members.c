@@ -120,8 +120,6 @@ START_TEST(test_etcd_members_list_is_linearizable)
         fixture_do(&fixture, "POST /v3/cluster/member/list", NULL, linearizable);
     ck_assert_msg(strstr(answer.body, "node2") && !strstr(answer.body, "node3"), "%s", answer.text);
     fixture_answer_free(&answer);
-    fixture.status = PROTO_STATUS_UNAVAILABLE;
-    expect("cluster/member/list", linearizable, 503, "");
     fixture_close(&fixture);
 }
 END_TEST

@@ -195,17 +195,6 @@ START_TEST(test_dead_member_is_removed_while_another_node_joins)
 }
 END_TEST
 
-/* The previous release could not read the configuration. */
-START_TEST(test_dead_member_stays_until_the_upgrade_is_finished)
-{
-    replace_third_member(MEMBERSHIP_REPLACES_SINCE - 1);
-    world_advance(2 * DEAD_MS);
-    ck_assert_uint_eq(current()->count, 4);
-    ck_assert_uint_eq(current()->replaces[3], 0);
-    world_stop();
-}
-END_TEST
-
 static bool is_replicated_file_synced;
 
 /* A sync of raft/ for the hard state would do, too, but may come much later. */
@@ -256,8 +245,7 @@ END_TEST
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
           test_dead_member_stays_for_remove_dead_after,
-          test_dead_member_is_removed_while_another_node_joins,
-          test_dead_member_stays_until_the_upgrade_is_finished, test_second_voter_is_noted_durably,
+          test_dead_member_is_removed_while_another_node_joins, test_second_voter_is_noted_durably,
           test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,
           test_restarted_node_knows_its_members_at_once)

@@ -111,6 +111,30 @@ START_TEST(test_change_log_follows_compaction)
 }
 END_TEST
 
+/* The leader writes the time only every CONSENSUS_CLOCK_MS, so the next change may have no entry with it. */
+START_TEST(test_change_log_keeps_a_time_that_no_change_has)
+{
+    static const uint64_t times[] = {1000, 2000, 3000, 500, 600};
+    random_state = 3;
+    struct store *store = begin();
+    for (unsigned i = 0; i < 4 * sizeof(times) / sizeof(*times); i++) {
+        uint64_t time_ms = times[i % (sizeof(times) / sizeof(*times))];
+        set_clock(store, time_ms - 1);
+        checkpoint(store);
+        if (i % 2)
+            change_random_key(store);
+        set_clock(store, time_ms);
+        for (unsigned restarts = 0; restarts < 2; restarts++) {
+            checkpoint(store);
+            store = crash(store);
+            ck_assert_uint_eq(store_clock_ms(store), time_ms);
+        }
+        check_history(store);
+    }
+    end(store);
+}
+END_TEST
+
 static void count_report(void *reports)
 {
     ++*(unsigned *)reports;
@@ -342,7 +366,8 @@ END_TEST
 UNIT_MAIN("change_log", test_change_log_matches_the_model,
           test_change_log_without_history_leaves_nothing,
           test_change_log_numbers_the_changes_of_a_transaction, test_change_log_is_in_snapshots,
-          test_change_log_follows_compaction, test_change_log_reports_progress_while_it_is_trimmed,
+          test_change_log_follows_compaction, test_change_log_keeps_a_time_that_no_change_has,
+          test_change_log_reports_progress_while_it_is_trimmed,
           test_change_log_is_trimmed_for_large_values_when_they_are_put,
           test_change_log_is_released_in_steps_down_to_the_floor,
           test_change_log_counts_uncompacted_changes_above_the_cap,

@@ -84,6 +84,11 @@ static void build_compact(struct buffer *into)
     compact_encode(into, &(struct forget_before){10});
 }
 
+static void build_erase_history(struct buffer *into)
+{
+    erase_history_encode(into, &(struct erase_history){20, .compacts = true});
+}
+
 static void build_put_with_lease(struct buffer *into)
 {
     put_text(into, COMMAND_ALWAYS, "c", (struct key_lease){.id = FIRST_LEASE});
@@ -366,6 +371,8 @@ static const struct row {
      "6ea68d31428c67bbd430d9c35fdd7a04"},
     {build_revoke_with_short_keys, "220000040016000400000dffffffffffffffff1206004c00000000000000",
      "1200000000000000000000", "6ea68d31428c67bbd430d9c35fdd7a04"},
+    {build_erase_history, "23140000000000000001", "0000000000000000000000",
+     "98a3b5204fda17f5a6e84483bcf29f81"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 

@@ -187,6 +187,7 @@ static void collect_commands(uint64_t token)
     COLLECT(encode_put, 1, (struct key_lease){.ttl_ms = LIMIT_TTL_MS_MAX});
     COLLECT(count_versions_encode, &(struct count_versions){});
     COLLECT(compact_encode, &(struct forget_before){2});
+    COLLECT(erase_history_encode, &(struct erase_history){ERASE_HISTORY_ALL, true});
     COLLECT(encode_txn, 10, 30);
     COLLECT(encode_eval, 30, 50);
     COLLECT(lease_grant_encode, &(struct lease_grant){LIMIT_TTL_MS_MAX});
@@ -279,7 +280,7 @@ static uint64_t digest_of(struct command_result result)
                               result.existed,
                               store->applied_index,
                               store->keys,
-                              store->clock_ms,
+                              store->recorder.clock_ms,
                               store->has_leased_keys,
                               store->has_lease_clock,
                               store->lease_id_max,
