@@ -4,7 +4,8 @@
 
 #include "common/config/config.h"
 
-#define BACKUP_DIR_MS_MAX 5000 /* then a command takes the volume for silent */
+#define BACKUP_DIR_MS_MAX 5000     /* then a command takes the volume for silent */
+#define BACKUP_DIR_EXIT_MS_MAX 500 /* for the process that has read it */
 
 /* Whether backup_dir exists, and its path has no link and stays on the volumes of / and of the data. It
  * is then safe to access. This call never waits for another volume. */

@@ -1,13 +1,15 @@
 #include "httpd/api/erasure.h"
 
+#include "common/text.h"
 #include "httpd/api/answer.h"
-#include "httpd/api/range.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/writes/write.h"
 #include "httpd/http/reply.h"
 #include "proto/message.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct erasure {
@@ -32,7 +34,11 @@ static void answer(struct request *request, const struct result_record *record)
     } else {
         request_answer(request, HTTP_OK, reply_ok());
     }
-    audit_change(request, "erase-history", "", request->answer_status);
+    uint64_t revision = ((const struct erasure *)request->data)->command.revision;
+    char until[24] = "now";
+    if (revision != ERASE_HISTORY_ALL)
+        (void)snprintf(until, sizeof(until), "%" PRIu64, revision);
+    audit_change(request, "erase-history", until, request->answer_status);
 }
 
 int erasure_prepare(struct request *request, struct problem *problem)
@@ -41,15 +47,15 @@ int erasure_prepare(struct request *request, struct problem *problem)
     struct erasure *erasure = memory_new_zeroed(1, sizeof(*erasure));
     erasure->write =
         (struct write){.kind = &kind, .operation = COMMAND_ERASE_HISTORY, .may_use_reserve = true};
-    erasure->command.revision = ERASE_HISTORY_ALL;
     request_set_data(request, erasure, free);
     request->write = &erasure->write;
     const struct uri_parameter *until = uri_find(&request->uri, "until");
-    if (!until)
-        return problem_set(problem, HTTP_BAD_REQUEST, "add until=REVISION, or until=now");
-    int status = uri_value_is(until, "now")
-                     ? 0
-                     : range_read_number(&request->uri, "until", "revision",
-                                         &erasure->command.revision, problem);
-    return status ? status : access_check_all(request, TOKEN_WRITE, problem);
+    uint64_t *revision = &erasure->command.revision;
+    if (until && uri_value_is(until, "now"))
+        *revision = ERASE_HISTORY_ALL;
+    else if (!until || !text_read_number(until->value, until->value_bytes, revision) ||
+             !*revision || *revision == ERASE_HISTORY_ALL)
+        return problem_set(problem, HTTP_BAD_REQUEST,
+                           "query parameter until: use a revision, or now");
+    return access_check_all(request, TOKEN_WRITE, problem);
 }

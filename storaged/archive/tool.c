@@ -109,10 +109,24 @@ int archive_tool_list(const char *path, struct error *error)
 
 /* ---- restoring ---- */
 
+/* A node writes such a backup while it waits for a restore. */
+static bool is_of_no_cluster(const char *folder)
+{
+    struct archive_range *ranges = NULL;
+    unsigned count = 0;
+    if (archive_ranges(folder, &ranges, &count, &(struct error){0}))
+        return false;
+    bool is_empty = !count || !ranges[count - 1].last.index;
+    free(ranges);
+    return is_empty;
+}
+
 static int choose_folder(void *context, const char *folder, struct error *error)
 {
     char *chosen = context;
-    if (chosen[0])
+    if (chosen[0] && is_of_no_cluster(folder))
+        return 0;
+    if (chosen[0] && !is_of_no_cluster(chosen))
         return error_set(error, -EINVAL,
                          "there are backups of several nodes, for example in %s and %s: name one "
                          "of these folders",

@@ -72,16 +72,29 @@ void history_free(struct history *history)
     free(history);
 }
 
-void history_drop_before(struct history *history, uint64_t index)
+static void drop_before(struct history *history, uint64_t index)
 {
     while (history->first < history->end &&
            (*slot(history, history->first))->change.revision < index)
         free(take_oldest(history));
 }
 
+/* The entry itself stays for watchers that are about to read it, unless it has replaced its own value. */
+void history_drop_replaced(struct history *history, uint64_t index)
+{
+    const struct history_change *kept;
+    drop_before(history, index);
+    for (uint64_t at = history->first;
+         (kept = history_at(history, at)) && kept->change.revision == index; at++)
+        if (kept->change.old_revision == index) {
+            drop_before(history, index + 1);
+            return;
+        }
+}
+
 void history_reset(struct history *history, uint64_t index)
 {
-    history_drop_before(history, UINT64_MAX);
+    drop_before(history, UINT64_MAX);
     history->extra.bytes = 0;
     history->oldest = index + 1;
 }

@@ -30,8 +30,8 @@ struct history *history_new(uint64_t index);
 void history_free(struct history *history);
 /* Drops all changes. The history is complete after entry `index`. */
 void history_reset(struct history *history, uint64_t index);
-/* Drops the changes of earlier entries, whose values may have been replaced up to this one. */
-void history_drop_before(struct history *history, uint64_t index);
+/* Drops the oldest changes, until none has a value that was replaced up to this entry. */
+void history_drop_replaced(struct history *history, uint64_t index);
 /* Adds the change with its new value, but not the replaced one. The revision must not be smaller
  * than in the previous call. */
 void history_add(struct history *history, const struct change *change, struct bytes value);

@@ -53,7 +53,8 @@ int later_entries_check(const char *path, uint64_t index, struct error *error)
         return 0;
     return error_set(error, TOOLS_FAILED,
                      "it has the changes until revision %llu. Later ones may be in %s: to keep "
-                     "them, run conure-launch recover on a copy of this data directory. To do "
+                     "them, copy this data directory, and run conure-launch recover with the "
+                     "node's settings and --data-dir COPY. To do "
                      "without them, copy " DATADIR_TREE_NAME " to another directory, and use the "
                      "copy. If a file is damaged, use conure-launch restore --salvage",
                      (unsigned long long)index, log);

@@ -118,6 +118,8 @@ static int load_new(const struct view *view, struct lineages *lineages,
     struct change later, *change = &found->change;
     if (change->kind != WATCH_PUT)
         return 0;
+    if (found->replaced_by.ordinal & CHANGE_ORDINAL_ERASED)
+        return -ERANGE; /* its own entry has replaced it */
     if (found->replaced_by.revision)
         return past_load(view, found->replaced_by.revision, found->replaced_by.ordinal, ret_record);
     int code = past_find(view, change->key, change->revision, &later, ret_record, cost);
@@ -304,7 +306,8 @@ static bool step(void *context)
     if (code == -EBADMSG)
         store_log_damage(store);
     if (code && code != -EAGAIN)
-        answer_gap(watch, code == -EBADMSG ? store_applied_index(store) + 1 : oldest);
+        answer_gap(watch, code == -EBADMSG ? store_applied_index(store) + 1
+                                           : MAX(oldest, watch->watch.from + 1));
     else
         finish(watch, PROTO_STATUS_OK, oldest);
     return false;

@@ -174,7 +174,7 @@ static void find_backup(const struct config *config, struct reason *ret_reason)
         read(fd, ret_reason, sizeof(*ret_reason)) != sizeof(*ret_reason))
         reason_set(ret_reason, BECAUSE(backup_unread), config->backup_dir,
                    pid < 0 ? strerror(-pid) : "its volume does not respond");
-    if (pid > 0 && !helper_finish(pid, fd, 0))
+    if (pid > 0 && !helper_finish(pid, fd, BACKUP_DIR_EXIT_MS_MAX))
         (void)kill(pid, SIGKILL);
 }
 

@@ -1,4 +1,3 @@
-#include "repl/client/question.h"
 #include "repl/client/request.h"
 #include "repl/commands/functions.h"
 
@@ -7,14 +6,11 @@ int command_erase_history(const struct invocation *invocation)
     struct client_request request = {.method = "DELETE",
                                      .path = "/history?until=",
                                      .operand = invocation->words[1],
-                                     .is_write = true,
-                                     .timeout_ms = REPL_CHANGE_TIMEOUT_MS};
-    bool is_confirmed = false;
+                                     .is_write = true};
     if (!invocation->options->yes)
-        WARN(invocation, "this erases the earlier values of all keys, so that their changes can "
-                         "no longer be undone");
-    int exit_code = question_ask(invocation, &is_confirmed);
-    if (!exit_code)
-        exit_code = request_run(invocation, &request);
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "this erases the earlier values of all keys, so that their changes can no "
+                    "longer be undone. To go on, add --yes");
+    int exit_code = request_run(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }

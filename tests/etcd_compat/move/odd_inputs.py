@@ -129,11 +129,14 @@ class Urls(Case):
             self.check(code, text, "from-etcd", f"--listen-client-urls={url}")
 
 
+TRUST = "--etcd-trust-local-users=true"  # as etcd does
+
+
 @unittest.skipUnless(has_ipv6() and shutil.which("etcd"), "this needs IPv6, and etcd on the PATH")
 class Move(Case):
     def test_endpoints(self):
         etcd = self.enterContext(EtcdNode(host="[::1]"))
-        node = f"--etcd-addr={etcd.etcd}", f"--raft-addr={etcd.raft}", f"--http-addr={etcd.http}"
+        node = f"--etcd-addr={etcd.etcd}", f"--raft-addr={etcd.raft}", f"--http-addr={etcd.http}", TRUST
         for url in etcd.etcd_url, etcd.etcd, etcd.etcd_url.upper(), f"{etcd.etcd_url}/":
             self.check(0, f"{url} responds", "restore", "--dry-run", "--follow", url, *node)
         self.check(1, "[-] endpoints", "restore", "--dry-run", "--follow", f"{etcd.etcd_url}/path", *node)
@@ -144,7 +147,7 @@ class Move(Case):
         etcd = self.enterContext(EtcdNode(**tls))
         self.check(0, "etcd uses TLS, but tls_cert is not set", "restore", "--dry-run", "--follow",
                    etcd.etcd_url.upper(), f"--cacert={tls['tls_cert']}", f"--etcd-addr={etcd.etcd}",
-                   f"--raft-addr={etcd.raft}", f"--http-addr={etcd.http}")
+                   f"--raft-addr={etcd.raft}", f"--http-addr={etcd.http}", TRUST)
 
     def test_hooks_and_the_way_back(self):
         stores = self.enterContext(Stores(BUILD, hosts=["[::1]"]))

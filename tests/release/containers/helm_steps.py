@@ -241,7 +241,7 @@ def restore():
     yield f"the notes work, and end the restore: {db.check(3, may_fail=False)}"
     assert "initContainers" not in db.pod(0)["spec"]
     assert Client("conure2", db.token, db.ca).refusal(db.service).startswith("403")
-    token = db.execute(0, *SHELL, "token", "create", "prometheus")
+    token = db.execute(0, *SHELL, "token", "create", "prometheus", "--read", "prometheus/")
     kubectl("create", "secret", "generic", "conure-metrics", f"--from-literal=token={token}")
     assert [each["conure_raft_has_leader"] for each in scrape(db.name)] == [1, 1, 1]
     assert "Succeeded" in call("helm", "test", db.name)

@@ -108,7 +108,8 @@ class Run(Project):
 
     def test_nightly_part_prints_its_new_seed(self):
         self.define(a="echo skipped: $CONURE_TEST_SEED")
-        self.assertRegex(self.output(0, "--only long"), r"CONURE_TEST_SEED=(?!1\n)(\d+)\n    passed with skips: a: \1\n")
+        self.assertRegex(self.output(0, "--only long"),
+                         r"CONURE_TEST_SEED=(?!1\n)(\d+)\n    passed with skips: a: \1\n")
 
     def test_repeated_option_adds_parts(self):
         self.define()

@@ -131,7 +131,8 @@ def main(kind):
     command.add_argument("patterns", nargs="*", default=["*"], metavar="CELL",
                          help=f"with wildcards; the cells are {', '.join(kind.cells)}")
     command.add_argument("--jobs", type=int, default=9, help="cells that run side by side")
-    command.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", 1), help="default: CONURE_TEST_SEED or 1")
+    command.add_argument("--seed", type=int, default=os.environ.get("CONURE_TEST_SEED", 1),
+                         help="default: CONURE_TEST_SEED or 1")
     command.add_argument("--save", type=pathlib.Path, metavar="FILE", help="write the results as JSON")
     command.add_argument("--keep", action="store_true", help="keep the logs also after a success")
     command = commands.add_parser("table", help="print saved results side by side")

@@ -128,7 +128,7 @@ class Access(unittest.TestCase):
     """The clients of an etcd without users and certificates keep their access."""
 
     def test_no_setting_and_no_token_locks_them_out(self):
-        etcd, node = self.enterContext(EtcdNode()), Node(BUILD, bootstrap="false")
+        etcd, node = self.enterContext(EtcdNode()), Node(BUILD, bootstrap="false", etcd_trust_local_users="true")
         self.addCleanup(node.close)
         follow = [f"{BUILD}/conure-launch", "restore", f"--follow={etcd.etcd_url}", *node.command()[1:]]
         remote = node.etcd.replace("127.0.0.1", "[::ffff:127.0.0.1]")  # the checks do not know that it is local
@@ -148,7 +148,7 @@ class Access(unittest.TestCase):
 @unittest.skipUnless(shutil.which("etcd"), "needs etcd")
 class Operator(unittest.TestCase):
     def setUp(self):
-        self.etcd, node = self.enterContext(EtcdNode()), Node(BUILD, bootstrap="false")
+        self.etcd, node = self.enterContext(EtcdNode()), Node(BUILD, bootstrap="false", etcd_trust_local_users="true")
         self.addCleanup(node.close)
         self.restore = [f"{BUILD}/conure-launch", "restore", *node.command()[1:]]
         self.follow = [*self.restore, f"--follow={self.etcd.etcd_url}"]

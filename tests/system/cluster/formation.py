@@ -240,6 +240,14 @@ class Elsewhere(Case):
         self.follow_advice(node.spawn())  # its own new backup is empty, and does not count
         self.assertEqual(node.wait_until_ready().get("precious"), "data")
 
+    def test_backup_of_a_waiting_node_is_no_choice_for_a_restore(self):
+        node, = nodes = self.nodes(1, 0, backup_dir=self.backups)
+        self.fill(nodes)
+        wipe(node)
+        node.spawn().wait_until("a second folder", lambda: len({*self.backups.glob("*/log-*")}) > 1)
+        wipe(node)
+        self.assertIn("Restored 1 keys", node.restore(self.backups))
+
     def test_only_the_last_seed_has_a_backup(self):
         a, b, c = nodes = self.nodes(3, 3)
         c.settings["backup_dir"] = self.backups
@@ -312,7 +320,7 @@ class Seeds(Case):
         a, b = self.nodes(2, 1)
         b.settings["seeds"] = [f"http://127.0.0.1:{port}" for port in free_ports(2)]
         a.start()
-        self.expect_outage(b.spawn(), "does not answer")
+        self.expect_outage(b.spawn(), "no answer from")
         raftd = b.pid("raftd")
         rewrite(b, seeds=[a.url], audit="writes")
         self.assertIn("audit, seeds: applied", launch(b, "reload"))

@@ -385,8 +385,9 @@ class Places(Case):
         self.heal(first)
         self.assertEqual(second.get("saved"), "yes")
         wipe(first, second)
-        shutil.rmtree(f"{first.data}.old2")
-        self.heal(first, second)  # without bootstrap_quorum: all, only the first seed decides
+        for node in first, second:
+            shutil.rmtree(f"{node.data}.old2")
+        self.heal(first, second)
 
     def test_data_that_was_moved_aside_counts_even_if_it_is_damaged(self) -> None:
         first, _ = self.form(2)

@@ -104,7 +104,7 @@ class Clients(Case):
 
     def test_each_way_to_connect(self):
         port, raft = free_ports(2)
-        node = self.node_of(OWNER, has_etcd=False, ports=(0, raft, port), http_addr=f":{port}").start()
+        self.node_of(OWNER, has_etcd=False, ports=(0, raft, port), http_addr=f":{port}").start()
         on_loopback = socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"lo"
         ways = [(socket.AF_INET, "127.0.0.1", None), (socket.AF_INET, "127.1.2.3", None),
                 (socket.AF_INET, "127.0.0.1", on_loopback)]

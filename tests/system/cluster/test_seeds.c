@@ -124,7 +124,7 @@ START_TEST(test_seeds_nodes_that_start_at_random_form_one_cluster)
 }
 END_TEST
 
-/* The first seed waits for a majority of the seeds. Requests of clients do not change that. */
+/* The first seed waits for all seeds. Requests of clients do not change that. */
 START_TEST(test_seeds_a_new_node_answers_nothing_until_it_has_a_cluster)
 {
     static struct cluster cluster;
@@ -142,7 +142,7 @@ START_TEST(test_seeds_a_new_node_answers_nothing_until_it_has_a_cluster)
     node_launch(&cluster.nodes[0]);
     CLUSTER_WAIT(&cluster,
                  strstr(session_ask(&cluster.session, 0, "GET", "/kv/k", NULL, 0, NULL).body,
-                        "1 of 3 seeds answer, 2 are needed"),
+                        "all seeds must confirm that they are empty"),
                  CLUSTER_SETTLE_MS);
     struct answer answer =
         cluster_post_join(&cluster, 0, cluster.nodes[0].id, cluster.nodes[0].raft_address);
@@ -157,7 +157,8 @@ START_TEST(test_seeds_a_new_node_answers_nothing_until_it_has_a_cluster)
     }
     CLUSTER_CHECK(&cluster, clusters_created(&cluster) == 0);
     node_launch(&cluster.nodes[1]);
-    expect_one_cluster(&cluster, 2);
+    node_launch(&cluster.nodes[2]);
+    expect_one_cluster(&cluster, 3);
     CLUSTER_WAIT(&cluster, clusters_created(&cluster) == 1, CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
 }

@@ -78,9 +78,9 @@ static void expect_one_cluster(struct cluster *cluster, const char *cluster_id)
 /* A follower's answer names the leader in every way that the API describes. */
 static void expect_redirect(struct cluster *cluster, unsigned follower)
 {
-    const char *target = "/kv?key=k1&value=a%20b";
+    const char *target = "/kv?key=a%20b";
     char location[256];
-    struct answer answer = session_ask(&cluster->session, follower, "PUT", target, "", 0, NULL);
+    struct answer answer = session_ask(&cluster->session, follower, "GET", target, NULL, 0, NULL);
     snprintf(location, sizeof(location), "%s%s", cluster->nodes[0].url, target);
     CLUSTER_CHECK(cluster, answer.status == 307);
     ck_assert_str_eq(answer.location, location);

@@ -449,11 +449,12 @@ class Connections(Secure):
 
 
 class Followers(Case):
-    """Without tokens, followers do not forward."""
+    """Followers that are set not to forward."""
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(BUILD, *STABLE_LEADER, has_etcd=False)
+        cls.cluster.nodes[1].settings["follower_mode"] = "redirect"
         cls.cluster.nodes[2].settings["follower_mode"] = "conflict"
         cls.nodes = cls.enterClassContext(cls.cluster).nodes
 

@@ -77,11 +77,23 @@ class Erasure(unittest.TestCase):
         self.assertEqual((event["type"], int(event["kv"]["mod_revision"]), event.get("prev_kv")),
                          ("DELETE", deleted, None))
 
+    def test_value_that_its_own_transaction_has_replaced_is_erased(self) -> None:
+        puts = [{"put": {"key": "password", "value": value}} for value in ("secret", "later")]
+        revision = json.loads(self.node.ask("POST", "/txn", json.dumps({"then": puts})))["revision"]
+        self.node.shell("erase-history", str(revision), "--yes")
+        self.assertEqual(places(self.node, "secret", revision), [])
+        with self.node.open_v3("watch", create_request={"key": b"password", "start_revision": revision}) as lines:
+            results = (json.loads(line)["result"] for line in lines)
+            result = next(result for result in results if not result.get("created"))
+        self.assertEqual((result.get("events"), int(result["compact_revision"]) >= revision), (None, True))
+
     def test_mistakes_erase_nothing(self) -> None:
         put, deleted = self.leak("secret")
-        for query, status in ("", 400), ("?until=", 400), ("?until=0", 400), (f"?until={deleted + 1000}", 409):
+        for query, status in (("", 400), ("?until=", 400), ("?until=0", 400), (f"?until={2**64 - 1}", 400),
+                              (f"?until={deleted + 1000}", 409)):
             self.assertEqual(request(self.node.admin_socket, f"DELETE /history{query}")[0], status, query)
-        self.assertRaises(subprocess.CalledProcessError, self.node.shell, "erase-history")
+        for word in "now", "--yes":
+            self.assertRaises(subprocess.CalledProcessError, self.node.shell, "erase-history", word)
         self.assertEqual(places(self.node, "secret", put), [*READS])
         self.node.shell("erase-history", "now", "--yes")
         self.assertEqual(places(self.node, "secret", put), [])

@@ -393,6 +393,7 @@ def run_commands(scene):
 def create_backup_dir(scene):
     run_commands(scene)
     scene.await_report(lambda report: "backups is being written" in report)
+    restart(scene.patient)  # a new node has waited for a backup that might be there
 
 
 def give_backup_dir(scene):

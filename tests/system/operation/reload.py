@@ -194,7 +194,7 @@ class Reload(unittest.TestCase):
                 make(path)
                 try:  # this setting concerns raftd and the front ends
                     self.expect(1, rf"\Aconure-launch: [^\n]*nothing was changed: [^\n]*{path}[^\n]*\n\Z",
-                                bootstrap_quorum="all")
+                                bootstrap_quorum="majority")
                 finally:
                     path.rmdir() if path.is_dir() else path.unlink(missing_ok=True)
                     kept.rename(path)

@@ -218,7 +218,7 @@ START_TEST(test_backup_if_new_restores_only_a_new_cluster)
                       "f='%s/waits'; %s restore %s --config '%s' > $f 2>&1 & "
                       "until [ -s $f ]; do sleep 0.05; done; kill $!; cat $f",
                       nodes[0].folder, binary("conure-launch"), words, nodes[0].config);
-    CLUSTER_CHECK(&cluster, strstr(output, "waiting for a majority of the seeds") != NULL);
+    CLUSTER_CHECK(&cluster, strstr(output, "waiting for all of the seeds") != NULL);
     node_launch(&nodes[1]);
     node_launch(&nodes[2]);
     check_command(&cluster, restore(&nodes[0], words, output), output);

@@ -133,6 +133,7 @@ class Mounts(Case):
         self.assertEqual(os.listdir(self.node.data / "inside"), [])
 
     def test_the_sandbox_keeps_proc_when_the_kernel_drops_its_cache(self):
+        (self.point / "backups").mkdir()
         self.mount("-t", "proc", "proc", "/proc")
         self.node.start()
         output_of("mount", "-o", "remount", "/proc")  # drops the names of only this mount
@@ -163,6 +164,10 @@ class Silence(Case):
 
     def test_a_dead_server(self):
         self.mount("--bind", self.volume, self.point)
+        with self.without_server():
+            self.node.spawn().wait_until("the doubt", lambda: self.node.status()["unavailable_code"] == "backup_unread")
+            self.assert_stops()
+        self.node.start().stop()
         with self.without_server():
             self.node.start()
             self.put("before")
