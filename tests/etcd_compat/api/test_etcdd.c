@@ -274,7 +274,7 @@ START_TEST(test_etcdd_does_not_change_the_redirects_of_httpd)
     const struct node *follower = &cluster.nodes[cluster_follower(&cluster)];
     ck_assert_int_eq(ask(follower, "/health", NULL).status, 200);
     struct client *client = client_new(follower->url, REQUEST_MS_MAX);
-    ck_assert_int_eq(client_do(client, "PUT", "/kv/a", "1", 1, NULL).status, 307);
+    ck_assert_int_eq(client_do(client, "GET", "/kv?key=a", NULL, 0, NULL).status, 307);
     client_free(client);
     cluster_free(&cluster);
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A follower forwards requests with a streamed body, which clients cannot send again after a redirect.
+"""Even a follower that redirects forwards a streamed body, because clients cannot send it again.
 
 usage: CONURE_BIN=BUILD streamed_bodies.py [CLASS[.TEST]]
 """
@@ -36,7 +36,7 @@ def pipe_with(content):
 class Streamed(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(os.environ["CONURE_BIN"], *STABLE_LEADER))
+        cls.cluster = cls.enterClassContext(Cluster(os.environ["CONURE_BIN"], *STABLE_LEADER, follower_mode="redirect"))
 
     def setUp(self):
         self.leading = self.cluster.leader()
