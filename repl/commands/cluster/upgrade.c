@@ -44,7 +44,7 @@ static int judge(const struct invocation *invocation, int exit_code, cJSON *cons
     for (unsigned i = 0; i < SOURCES; i++)
         if (cJSON_IsTrue(json_get(statuses[i], "upgrade_finished")) &&
             strverscmp(json_get_text(statuses[i], "version"), newest) >= 0)
-            return exit_code;
+            members = NULL; /* their samples are outdated */
     cJSON_ArrayForEach(member, members)
     {
         const char *id = json_get_text(member, "id"), *version = version_of(member, statuses);

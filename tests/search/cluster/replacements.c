@@ -196,15 +196,15 @@ static void replace_at_same_address(void)
 }
 
 /* The member returns at about the time of its removal. If it was in time, it has no replacement any more. */
-static void replace_and_return_early(void)
+static void replace_and_return(bool is_delayed)
 {
     struct death death = kill_member(choose(false), one_in(2));
     struct node *node = death.node, *spare = choose(true);
     start_with_new_id(spare);
     await_vote(spare->id, true);
-    if (one_in(2))
+    if (is_delayed && one_in(2))
         change_leader();
-    pause_us(random_scale(MS, plan.dead_us));
+    pause_us(is_delayed ? random_scale(MS, plan.dead_us) : 0);
     set_down(death, false);
     for (uint64_t until_us = now_us + RECOVERY_US;
          ask_for_members(node->id).has_id && !operator_finds_ready(node); pause_us(POLL_US))
@@ -217,6 +217,16 @@ static void replace_and_return_early(void)
         goal_reach("a dead member that returns in time");
     }
     remove_by_hand(node);
+}
+
+static void replace_and_return_early(void)
+{
+    replace_and_return(true);
+}
+
+static void replace_and_return_at_once(void)
+{
+    replace_and_return(false);
 }
 
 /* These two need five voters, of which one is down already. A member that gets a new disk replaces no other one. */
@@ -256,7 +266,8 @@ static void await_healthy_voters(unsigned count)
 void replacements_run(void)
 {
     static void (*const drills[])(void) = {outage_alone, replace_and_return_late,
-                                           replace_at_same_address, replace_and_return_early};
+                                           replace_at_same_address, replace_and_return_early,
+                                           replace_and_return_at_once};
     admin = client_new("operator");
     admin->is_admin = true;
     voters_min = plan.nodes;
