@@ -74,6 +74,8 @@ prepare_tests() {
     rm -rf "$copy"
     mkdir -p "$copy/source"
     git -C "$source" archive "$commit" | tar -x -C "$copy/source"
+    # Up to 0.10, the tests' own random seed has a name that nodes refuse as a misspelling of CONURE_SEEDS.
+    grep -rlZw CONURE_SEED "$copy/source/tests" | xargs -0r sed -i 's/\bCONURE_SEED\b/CONURE_TEST_SEED/g'
     ln -s "$source/build-servers" "$copy/source"
     meson setup "$copy/build" "$copy/source" -Doptimization=0 -Ddebug=false -Dwerror=false > "$copy/log" ||
         { tail -n 40 "$copy/log" >&2; exit 1; }
