@@ -3,9 +3,11 @@
 #include "common/config/config.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/fields.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/auth/confirm.h"
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/status/collector.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "proto/commands/command.h"
@@ -80,11 +82,24 @@ static void on_confirmed(struct request *request, const struct result_record *re
                  (struct rpc_options){.type = change->type, .body = message, .on_end = on_reply});
 }
 
+static const struct write_kind confirmation = {.encode_command = confirm_encode,
+                                               .answer = on_confirmed};
+
+/* A confirmation needs a quorum, so it would replace the leader's reason for a refusal by a timeout. */
+static void confirm_unless_leader(struct request *request, const struct node_status *status)
+{
+    if (status->raft.state == RAFT_STATE_LEADER && !access_is_closed(request->front))
+        on_confirmed(request, NULL);
+    else
+        confirm_client(request, &confirmation);
+}
+
 static void confirm_and_send(struct request *request)
 {
-    static const struct write_kind kind = {.encode_command = confirm_encode,
-                                           .answer = on_confirmed};
-    confirm_client(request, &kind);
+    if (request->front->config->follower_mode == FOLLOWER_DEFAULT && !request->token)
+        collector_ask_for(request, COLLECT_RAFT, confirm_unless_leader);
+    else
+        confirm_client(request, &confirmation);
 }
 
 static struct change *set_data(struct request *request, uint16_t type)

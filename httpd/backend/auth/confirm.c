@@ -10,17 +10,10 @@ void confirm_encode(const struct request *request, struct buffer *into)
     lease_revoke_encode(into, &(struct lease_revoke){.id = 0});
 }
 
-/* This client could use the admin socket instead. A confirmation needs a quorum, so it would only replace
- * the leader's reason for a refusal by a timeout. */
-static bool is_owner(const struct request *request)
-{
-    return !request->token && access_is_local(request) && request_is_of_own_user(request);
-}
-
 void confirm_client(struct request *request, const struct write_kind *kind)
 {
     struct front *front = request->front;
-    if (!front->forwards || access_is_certain(request) || is_owner(request)) {
+    if (!front->forwards || access_is_certain(request)) {
         kind->answer(request, NULL);
         return;
     }

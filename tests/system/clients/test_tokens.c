@@ -244,8 +244,7 @@ END_TEST
 START_TEST(test_tokens_protect_a_node_that_is_behind)
 {
     char header[256], body[128], answer[1024] = "";
-    cluster_make(&cluster,
-                 &(struct cluster_options){.count = NODES, .more = "follower_mode: forward\n"});
+    cluster_make(&cluster, &(struct cluster_options){.count = NODES});
     unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
     unsigned other = (leader + 1) % NODES, behind = (leader + 2) % NODES;
     ck_assert_int_eq(status_by(leader, "PUT", "/kv/a", "secret", NULL), 200);
