@@ -80,7 +80,7 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # Required: a Secret whose `token` Prometheus sends. That token needs no permissions.
+  # Required: a Secret whose `token` Prometheus sends. Limit that token to a prefix without keys.
   tokenSecret: ""
 
 # `preferred` spreads the pods over machines if possible; `required` never puts two on one machine. Both prefer

@@ -15,7 +15,7 @@ spec:
       interval: {{ .Values.serviceMonitor.interval }}
       scheme: {{ include "conuredb.scheme" . }}
       authorization:
-        credentials: {name: {{ required "set serviceMonitor.tokenSecret to a Secret whose `token` has no permissions; see deploy/docs/helm.md#monitor" .Values.serviceMonitor.tokenSecret | quote }}, key: token}
+        credentials: {name: {{ required "set serviceMonitor.tokenSecret to a Secret with a `token` for Prometheus; see deploy/docs/helm.md#monitor" .Values.serviceMonitor.tokenSecret | quote }}, key: token}
       {{- if .Values.tls.enabled }}
       tlsConfig:
         serverName: {{ $name }}.{{ .Release.Namespace }}.svc
