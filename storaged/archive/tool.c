@@ -109,14 +109,14 @@ int archive_tool_list(const char *path, struct error *error)
 
 /* ---- restoring ---- */
 
-/* A node writes such a backup while it waits for a restore. */
+/* A node writes such a backup while it waits for a restore. One without any range may be a damaged one. */
 static bool is_of_no_cluster(const char *folder)
 {
     struct archive_range *ranges = NULL;
     unsigned count = 0;
     if (archive_ranges(folder, &ranges, &count, &(struct error){0}))
         return false;
-    bool is_empty = !count || !ranges[count - 1].last.index;
+    bool is_empty = count && !ranges[count - 1].last.index;
     free(ranges);
     return is_empty;
 }

@@ -70,7 +70,8 @@ uint64_t store_keys(const struct store *store);
  * because the process before may have ended without a successful sync. */
 uint64_t store_durable_index(const struct store *store);
 /* When the leader wrote the entries that are being applied, in ms since 1970 (ENTRY_CLOCK). The history
- * keeps it across restarts and snapshots. Only information: it may go backwards in entries of an earlier release. 0: unknown. */
+ * keeps it across restarts and snapshots. Only information: it may go backwards in entries of an
+ * earlier release. 0: unknown. */
 uint64_t store_clock_ms(const struct store *store);
 struct time_bound store_time_bound(const struct store *store);
 /* After store_begin_cluster: the new cluster does not continue from store_clock_ms, and all changes keep

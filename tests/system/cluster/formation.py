@@ -244,9 +244,12 @@ class Elsewhere(Case):
         node, = nodes = self.nodes(1, 0, backup_dir=self.backups)
         self.fill(nodes)
         wipe(node)
-        node.spawn().wait_until("a second folder", lambda: len({*self.backups.glob("*/log-*")}) > 1)
+        node.spawn().wait_until("a second backup", lambda: len([*self.backups.glob("*/base-*[0-9]")]) > 1)
         wipe(node)
         self.assertIn("Restored 1 keys", node.restore(self.backups))
+        shutil.rmtree(node.data)
+        max(self.backups.glob("*/base-*[0-9]"), key=os.path.getmtime).unlink()  # now it may be any backup
+        self.assertRaisesRegex(AssertionError, "several nodes", node.restore, self.backups)
 
     def test_only_the_last_seed_has_a_backup(self):
         a, b, c = nodes = self.nodes(3, 3)
