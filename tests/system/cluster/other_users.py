@@ -185,6 +185,7 @@ class Peers(Case):
         host = split(member.raft)[0]
         intruder = self.node_of(OTHER, "--bootstrap=false", "--insecure", name=member.name, host=host,
                                 ports=cluster.ports).spawn()
+        intruder.wait_until("it runs", intruder.status)
         leader.wait_until("the refusal", lambda: "run as different users" in leader.output())
         status, text = ask(0, leader.http, "POST /join", json.dumps({"ID": member.name, "RaftAddr": member.raft}))
         self.assertEqual(status, 409)
