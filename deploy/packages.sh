@@ -20,7 +20,7 @@ select_group() {
     build)
         install build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev libcurl4-openssl-dev \
             libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check libcrypt-dev \
-            python3-xstatic-js-yaml libjs-codemirror ;;
+            nettle-dev libunistring-dev python3-xstatic-js-yaml libjs-codemirror ;;
     package) install debhelper ;;
     image) install podman ;;
     x86_64 | aarch64) [ "$1" = "$(uname -m)" ] || install "gcc-$(echo "$1" | tr _ -)-linux-gnu" ;;

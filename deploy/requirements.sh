@@ -19,6 +19,7 @@ program pkg-config pkgconf-pkg-config
 program python3 python3
 header linux/landlock.h kernel-headers
 header nng/nng.h nng-devel
+header unistr.h libunistring-devel
 module gnutls gnutls-devel
 module libcjson cjson-devel
 module libcurl libcurl-devel
@@ -28,6 +29,7 @@ module libnghttp2 libnghttp2-devel
 module libseccomp libseccomp-devel
 module libxcrypt libxcrypt-devel
 module libxxhash xxhash-devel
+module nettle nettle-devel
 module yaml-0.1 libyaml-devel
 END
 [ -n "$names" ] || exit 0
