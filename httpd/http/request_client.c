@@ -14,7 +14,7 @@ bool request_is_of_own_user(const struct request *request)
 {
     struct request_credentials *credentials = request->credentials;
     if (!credentials->owner)
-        credentials->owner = socket_owner_of_peer(request->connection->channel.fd);
+        credentials->owner = (uint8_t)socket_owner_of_peer(request->connection->channel.fd);
     return credentials->owner == SOCKET_TRUSTED;
 }
 

@@ -250,7 +250,7 @@ static bool update_health(struct availability_reply *current, uint32_t condition
     if (conditions == current->conditions && others == current->others)
         return false;
     current->conditions = conditions;
-    current->others = others;
+    current->others = (uint8_t)others;
     return true;
 }
 

@@ -7,11 +7,9 @@
 #include <stdbool.h>
 
 /* In addition to those of common/error.h. */
-enum outcome_exit {
-    EXIT_NOT_FOUND = 3,
-    EXIT_PRECONDITION = 4,
-    EXIT_UNAVAILABLE = 5, /* no node can serve the request, or the outcome is unknown */
-};
+constexpr int EXIT_NOT_FOUND = 3;
+constexpr int EXIT_PRECONDITION = 4;
+constexpr int EXIT_UNAVAILABLE = 5; /* no node can serve the request, or the outcome is unknown */
 
 /* How one request to one server ended. */
 enum outcome {

@@ -27,7 +27,7 @@ static void handle_signal(int number)
 
 void attempts_on_signal(enum reaction reaction)
 {
-    on_signal = reaction;
+    on_signal = (sig_atomic_t)reaction;
     etcd_client_interrupted = reaction == INTERRUPT && is_signalled;
 }
 

@@ -31,7 +31,7 @@ static int send_part(void *crew, struct bytes part, struct error *error)
 static int deliver(void *crew, enum replica_delivery delivery, struct bytes requests,
                    struct buffer *ret_reply, struct error *error)
 {
-    return crew_agree(crew, (enum dialog_kind)(DIALOG_PASS + delivery), requests,
+    return crew_agree(crew, (enum dialog_kind)(DIALOG_PASS + (int)delivery), requests,
                       delivery == REPLICA_PASS ? NULL : ret_reply, error);
 }
 
