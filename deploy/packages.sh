@@ -7,7 +7,8 @@
 # usage: packages.sh [GROUP...]
 set -eu
 umask 022 # tests run some servers as another user
-servers=$(cd "$(dirname "$0")/.." && pwd)/build-servers
+here=$(cd "$(dirname "$0")/.." && pwd)
+servers=$here/build-servers
 to_install="" to_unpack=""
 
 is_installed() { dpkg-query -W -f='${Status}' "$1" 2> /dev/null | grep -q 'ok installed'; }
@@ -20,7 +21,8 @@ select_group() {
     build)
         install build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev libcurl4-openssl-dev \
             libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check libcrypt-dev \
-            nettle-dev libunistring-dev python3-xstatic-js-yaml libjs-codemirror ;;
+            nettle-dev libunistring-dev python3-xstatic-js-yaml libjs-codemirror
+        $(sh "$here/deploy/compiler.sh") --version > /dev/null 2>&1 || install clang-22 libclang-rt-22-dev ;;
     package) install debhelper ;;
     image) install podman ;;
     x86_64 | aarch64) [ "$1" = "$(uname -m)" ] || install "gcc-$(echo "$1" | tr _ -)-linux-gnu" ;;
@@ -28,8 +30,8 @@ select_group() {
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
     quick) install curl openssl procps iproute2 util-linux locales python3-protobuf python3-grpcio etcd-client ;;
     ccache | git) install "$1" ;;
-    lint) install git clang-tidy flake8 mypy python3-typeshed eslint node-typescript ;;
-    fuzzers) install clang libclang-rt-dev llvm ;;
+    lint) install git clang-tidy-22 flake8 mypy python3-typeshed eslint node-typescript ;;
+    fuzzers) install clang-22 libclang-rt-22-dev llvm-22 ;;
     etcd) unpack etcd-server ;;
     system)
         install git openssh-client btrfs-progs jq python3-requests python3-gevent mypy node-typescript node-undici zsh

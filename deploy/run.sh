@@ -4,6 +4,6 @@
 set -eu
 here=$(cd "$(dirname "$0")/.." && pwd)
 if command -v apt-get > /dev/null; then sh "$here/deploy/packages.sh"; else sh "$here/deploy/requirements.sh"; fi
-[ -f "$here/build/build.ninja" ] || meson setup "$here/build" "$here" >&2
+[ -f "$here/build/build.ninja" ] || CC=$(sh "$here/deploy/compiler.sh") meson setup "$here/build" "$here" >&2
 ninja -C "$here/build" programs >&2
 exec "$here/build/conure-launch" "$@"

@@ -10,7 +10,7 @@ BUILDS = {
     "build": f"meson setup {WERROR}",
     "build-sanitize": f"meson setup {WERROR} {INSTRUMENTED} -Dsanitize=true -Dfault_points=true",
     "build-threads": f"meson setup {INSTRUMENTED} -Db_sanitize=thread -Dfault_points=true",
-    "build-fuzz": f"env CC=clang meson setup {INSTRUMENTED} -Dfuzz=true",
+    "build-fuzz": f"env CC=clang-22 meson setup {INSTRUMENTED} -Dfuzz=true",
 }
 
 

@@ -46,9 +46,11 @@ def set_up(build):
 
 
 def prepare(part):
-    return (run("sh", "deploy/packages.sh", "build", *part.packages.split())
-            and set_up(part.build)
-            and (not part.targets or run("ninja", "-C", part.build, *part.targets.split())))
+    if not run("sh", "deploy/packages.sh", "build", *part.packages.split()):
+        return False
+    # Some tests configure builds of their own, so they get the compiler, too.
+    os.environ["CC"] = subprocess.check_output(["sh", "deploy/compiler.sh"], text=True).strip()
+    return set_up(part.build) and (not part.targets or run("ninja", "-C", part.build, *part.targets.split()))
 
 
 def run_part(name, part, variables):

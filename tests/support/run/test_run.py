@@ -59,6 +59,7 @@ class Project(unittest.TestCase):
         write("deploy/packages.sh", 'echo "installing $*"')
         write("deploy/CHANGELOG.md", "")
         shutil.copy(ROOT / "deploy/test.sh", "deploy")
+        shutil.copy(ROOT / "deploy/compiler.sh", "deploy")
         shutil.copy(ROOT / ".gitignore", ".")
 
     def define(self, **tests):

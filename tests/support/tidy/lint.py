@@ -149,7 +149,7 @@ def main():
     database = tempfile.TemporaryDirectory(prefix="conure-lint-")
     write_database(build, database.name)
     # The analyzer ignores -Werror, and a file must get the same result without it.
-    tidy = ["clang-tidy", "--quiet", "--extra-arg=-Wno-error", "-p", database.name,
+    tidy = ["clang-tidy-22", "--quiet", "--extra-arg=-Wno-error", "-p", database.name,
             f"--header-filter=/({headers or 'none'})$"]
     analyzed = to_analyze(root, base, sources)
     commands = [[*tidy, path] for path in analyzed]
