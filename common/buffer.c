@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +43,7 @@ __attribute__((noinline)) static uint8_t *grow(struct buffer *buffer, size_t wan
 uint8_t *buffer_reserve(struct buffer *buffer, size_t more)
 {
     size_t wanted;
-    if (__builtin_add_overflow(buffer->length, more, &wanted))
+    if (ckd_add(&wanted, buffer->length, more))
         memory_fail(more);
     if (wanted > buffer->capacity || !buffer->bytes)
         return grow(buffer, wanted);

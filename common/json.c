@@ -1,7 +1,10 @@
 #include "common/json.h"
 
+#include "common/base64.h"
 #include "common/text.h"
+#include "common/utf8.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #define DEPTH_MAX 16u
@@ -135,8 +138,7 @@ bool json_read_number(struct json_reader *reader, uint64_t *ret_number)
     (void)json_peek(reader);
     const uint8_t *begin = reader->at;
     for (; reader->at < reader->end && *reader->at >= '0' && *reader->at <= '9'; reader->at++)
-        if (__builtin_mul_overflow(value, 10, &value) ||
-            __builtin_add_overflow(value, (uint64_t)(*reader->at - '0'), &value))
+        if (ckd_mul(&value, value, 10) || ckd_add(&value, value, (uint64_t)(*reader->at - '0')))
             return false;
     *ret_number = value;
     return reader->at > begin && (reader->at == begin + 1 || *begin != '0');

@@ -1,6 +1,7 @@
 #include "common/text.h"
 
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -11,8 +12,8 @@ bool text_read_number(const void *bytes, size_t length, uint64_t *ret_number)
     const uint8_t *digits = bytes;
     uint64_t number = 0;
     for (size_t i = 0; i < length; i++)
-        if (digits[i] < '0' || digits[i] > '9' || __builtin_mul_overflow(number, 10u, &number) ||
-            __builtin_add_overflow(number, (uint64_t)(digits[i] - '0'), &number))
+        if (digits[i] < '0' || digits[i] > '9' || ckd_mul(&number, number, 10u) ||
+            ckd_add(&number, number, (uint64_t)(digits[i] - '0')))
             return false;
     *ret_number = number;
     return length > 0;
@@ -104,40 +105,6 @@ size_t utf8_length(const uint8_t *bytes, size_t left)
     return 0;
 }
 
-/* Checks eight bytes at a time, because most stored text is ASCII. */
-static size_t ascii_length(const uint8_t *bytes, size_t length)
-{
-    size_t at = 0;
-    for (uint64_t eight; at + sizeof(eight) <= length; at += sizeof(eight)) {
-        memcpy(&eight, bytes + at, sizeof(eight));
-        if (eight & 0x8080808080808080u)
-            break;
-    }
-    while (at < length && bytes[at] < 0x80)
-        at++;
-    return at;
-}
-
-bool utf8_is_valid(const uint8_t *bytes, size_t length)
-{
-    for (size_t at = ascii_length(bytes, length); at < length;
-         at += ascii_length(bytes + at, length - at)) {
-        size_t taken = utf8_length(bytes + at, length - at);
-        if (taken == 0)
-            return false;
-        at += taken;
-    }
-    return true;
-}
-
-bool text_is_readable(const uint8_t *bytes, size_t length)
-{
-    for (size_t i = 0; i < length; i++)
-        if (bytes[i] < ' ' || bytes[i] == 0x7f)
-            return false;
-    return utf8_is_valid(bytes, length);
-}
-
 unsigned utf8_terminal_control(const uint8_t *bytes, size_t left)
 {
     if (bytes[0] == 0xc2 && utf8_length(bytes, left))
@@ -174,105 +141,6 @@ void text_append_escaped(struct buffer *into, const void *bytes, size_t length, 
     }
 }
 
-size_t utf8_encode(uint32_t code_point, uint8_t into[4])
-{
-    static const uint8_t first[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    size_t length = code_point < 0x80 ? 1 : code_point < 0x800 ? 2 : code_point < 0x10000 ? 3 : 4;
-    for (size_t i = length; i-- > 1; code_point >>= 6)
-        into[i] = (uint8_t)(0x80 | (code_point & 0x3f));
-    into[0] = (uint8_t)(first[length] | code_point);
-    return length;
-}
-
-/* ---- base64 ---- */
-
-static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-void base64_append(struct buffer *into, const uint8_t *bytes, size_t length)
-{
-    uint8_t *text = buffer_reserve(into, length / 3 * 4 + 4);
-    for (size_t at = 0; at < length; at += 3) {
-        size_t left = length - at;
-        uint32_t group = (uint32_t)bytes[at] << 16;
-        if (left > 1)
-            group |= (uint32_t)bytes[at + 1] << 8;
-        if (left > 2)
-            group |= bytes[at + 2];
-        *text++ = (uint8_t)letters[group >> 18];
-        *text++ = (uint8_t)letters[group >> 12 & 63];
-        *text++ = left > 1 ? (uint8_t)letters[group >> 6 & 63] : '=';
-        *text++ = left > 2 ? (uint8_t)letters[group & 63] : '=';
-    }
-    into->length = (size_t)(text - into->bytes);
-}
-
-/* Also accepts the two letters that are different in URLs. */
-static int letter_value(uint8_t letter)
-{
-    static const int8_t values[] = {62, -1, 62, -1, 63, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, -1,
-                                    -1, -1, -1, -1, -1, -1, 0,  1,  2,  3,  4,  5,  6,  7,  8,  9,
-                                    10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25,
-                                    -1, -1, -1, -1, 63, -1, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35,
-                                    36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51};
-    unsigned index = (unsigned)letter - '+'; /* the first of them, and 'z' is the last one */
-    return index < sizeof(values) ? values[index] : -1;
-}
-
-/* Decodes without padding. One letter alone cannot be at the end. */
-static bool decode_letters(uint8_t *text, size_t length, size_t *ret_length)
-{
-    uint8_t *into = text;
-    for (size_t at = 0; at < length; at += 4) {
-        size_t left = length - at;
-        int first = letter_value(text[at]), second = letter_value(text[at + 1]);
-        int third = left > 2 ? letter_value(text[at + 2]) : 0;
-        int fourth = left > 3 ? letter_value(text[at + 3]) : 0;
-        if ((first | second | third | fourth) < 0)
-            return false;
-        uint32_t group = (uint32_t)(first << 18 | second << 12 | third << 6 | fourth);
-        uint32_t unused = left > 3 ? 0 : left > 2 ? 0xff : 0xffff;
-        if (group & unused)
-            return false;
-        *into++ = (uint8_t)(group >> 16);
-        if (left > 2)
-            *into++ = (uint8_t)(group >> 8);
-        if (left > 3)
-            *into++ = (uint8_t)group;
-    }
-    *ret_length = (size_t)(into - text);
-    return true;
-}
-
-static size_t without_padding(const uint8_t *text, size_t length)
-{
-    for (size_t i = 0; i < 2 && length > 0 && text[length - 1] == '='; i++)
-        length--;
-    return length;
-}
-
-bool base64_decode(uint8_t *text, size_t length, size_t *ret_length)
-{
-    return length % 4 == 0 && !memchr(text, '-', length) && !memchr(text, '_', length) &&
-           decode_letters(text, without_padding(text, length), ret_length);
-}
-
-static size_t remove_line_breaks(uint8_t *text, size_t length)
-{
-    size_t kept = 0;
-    if (!memchr(text, '\n', length) && !memchr(text, '\r', length))
-        return length;
-    for (size_t at = 0; at < length; at++)
-        if (text[at] != '\n' && text[at] != '\r')
-            text[kept++] = text[at];
-    return kept;
-}
-
-bool base64_decode_any(uint8_t *text, size_t length, size_t *ret_length)
-{
-    length = without_padding(text, remove_line_breaks(text, length));
-    return length % 4 != 1 && decode_letters(text, length, ret_length);
-}
-
 /* ---- JSON ---- */
 
 static bool is_plain(uint8_t byte)
@@ -293,7 +161,7 @@ static void append_json_escape(struct buffer *into, uint8_t byte)
         buffer_append(into, escape, sizeof(escape));
 }
 
-static void append_json_text(struct buffer *into, const uint8_t *bytes, size_t length)
+void json_append_escaped(struct buffer *into, const uint8_t *bytes, size_t length)
 {
     for (size_t at = 0; at < length;) {
         size_t end = at;
@@ -309,7 +177,7 @@ static void append_json_text(struct buffer *into, const uint8_t *bytes, size_t l
 void json_append_string(struct buffer *into, const void *bytes, size_t length)
 {
     append(into, "\"");
-    append_json_text(into, bytes, length);
+    json_append_escaped(into, bytes, length);
     append(into, "\"");
 }
 
@@ -319,43 +187,11 @@ void json_append_name(struct buffer *into, const uint8_t *bytes, size_t length)
     for (size_t at = 0, taken; at < length; at += taken ? taken : 1) {
         taken = utf8_length(bytes + at, length - at);
         if (taken)
-            append_json_text(into, bytes + at, taken);
+            json_append_escaped(into, bytes + at, taken);
         else
             buffer_printf(into, "\\\\x%02x", bytes[at]);
     }
     append(into, length ? "\"" : "");
-}
-
-struct json_bytes json_bytes_begin(struct buffer *into, const char *name, const uint8_t *bytes,
-                                   size_t length)
-{
-    struct json_bytes member = {bytes, length, utf8_is_valid(bytes, length)};
-    append(into, "\"");
-    append(into, name);
-    append(into, member.is_text ? "\":\"" : "_base64\":\"");
-    return member;
-}
-
-bool json_bytes_more(struct json_bytes *member, struct buffer *into, size_t bytes_max)
-{
-    size_t length = bytes_max / 3 * 3 + 3; /* base64 encodes groups of three bytes */
-    if (length > member->left)
-        length = member->left;
-    if (member->is_text)
-        append_json_text(into, member->bytes, length);
-    else
-        base64_append(into, member->bytes, length);
-    member->bytes += length;
-    member->left -= length;
-    if (!member->left)
-        append(into, "\"");
-    return member->left > 0;
-}
-
-void json_append_bytes(struct buffer *into, const char *name, const void *bytes, size_t length)
-{
-    struct json_bytes member = json_bytes_begin(into, name, bytes, length);
-    (void)json_bytes_more(&member, into, length);
 }
 
 struct size_text size_text(double bytes, bool with_sign)

@@ -1,4 +1,5 @@
-/* Text encodings: numbers, files of editors, UTF-8, base64 and JSON strings. */
+/* Reads and formats numbers, and escapes text for terminals, logs and JSON. The launcher and its
+ * log use this module, so it needs only the C library. */
 #pragma once
 
 #include "common/buffer.h"
@@ -28,9 +29,6 @@ void text_format_time(uint64_t ms_since_1970, char into[32]);
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid: overlong forms,
  * surrogates and code points over U+10FFFF are (RFC 3629, 4). `left` is at least 1. */
 size_t utf8_length(const uint8_t *bytes, size_t left);
-bool utf8_is_valid(const uint8_t *bytes, size_t length);
-/* The same, and without control characters: a text that people can read in one line. */
-bool text_is_readable(const uint8_t *bytes, size_t length);
 /* The code point of the character at `bytes` if terminals act on it although JSON allows it in strings:
  * a C1 control, or a bidirectional embedding, override or isolate. Otherwise 0. */
 unsigned utf8_terminal_control(const uint8_t *bytes, size_t left);
@@ -39,38 +37,15 @@ unsigned utf8_terminal_control(const uint8_t *bytes, size_t left);
  * descriptor `fd` that is no terminal. With -1, they are always escaped. */
 void text_append_escaped(struct buffer *into, const void *bytes, size_t length, bool keep_lines,
                          int fd);
-/* Encodes a code point. Returns its length, 1 to 4 bytes. */
-size_t utf8_encode(uint32_t code_point, uint8_t into[4]);
-
-void base64_append(struct buffer *into, const uint8_t *bytes, size_t length);
-/* Decodes in place. False if the text is not valid base64 with padding and without line breaks (RFC
- * 4648, 4). */
-bool base64_decode(uint8_t *text, size_t length, size_t *ret_length);
-/* The same, and also accepts the alphabet for URLs (RFC 4648, 5), missing padding and line breaks. */
-bool base64_decode_any(uint8_t *text, size_t length, size_t *ret_length);
-
-/* Appends `"name":"..."`, or `"name_base64":"..."` if the bytes are not valid UTF-8. */
-void json_append_bytes(struct buffer *into, const char *name, const void *bytes, size_t length);
 
 /* Appends a JSON string with its quotes. The bytes must be valid UTF-8. */
 void json_append_string(struct buffer *into, const void *bytes, size_t length);
+/* The same without the quotes, for a part of a string. */
+void json_append_escaped(struct buffer *into, const uint8_t *bytes, size_t length);
 
 /* Appends any bytes as a JSON string for people, in which invalid UTF-8 is spelled \xNN. No bytes are
  * `null`. */
 void json_append_name(struct buffer *into, const uint8_t *bytes, size_t length);
-
-/* The same as json_append_bytes for long values, in several steps: json_bytes_begin, then json_bytes_more until it
- * returns false. The bytes must not change in the meantime. */
-struct json_bytes {
-    const uint8_t *bytes;
-    size_t left;
-    bool is_text;
-};
-struct json_bytes json_bytes_begin(struct buffer *into, const char *name, const uint8_t *bytes,
-                                   size_t length);
-/* Encodes about `bytes_max` further bytes, at least one. The result has up to six times as many
- * bytes. */
-bool json_bytes_more(struct json_bytes *member, struct buffer *into, size_t bytes_max);
 
 /* For example "54.7 KiB". With `with_sign`, a positive size begins with "+". */
 struct size_text {

@@ -3,6 +3,24 @@
 #include "common/text.h"
 
 #include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+int text_file_load(int fd, char *text, size_t text_bytes, size_t *ret_length, struct error *error)
+{
+    size_t begin;
+    ssize_t length = read(fd, text, text_bytes);
+    if (length < 0)
+        return error_set_errno(error, -errno, "cannot read it");
+    if ((size_t)length == text_bytes)
+        return error_set(error, -EFBIG, "too long");
+    if (!text_find_begin(text, (size_t)length, &begin))
+        return error_set(error, -EINVAL, TEXT_IS_UTF16);
+    *ret_length = (size_t)length - begin;
+    memmove(text, text + begin, *ret_length);
+    text[*ret_length] = '\0';
+    return 0;
+}
 
 int text_file_peek(struct text_file *file)
 {

@@ -8,6 +8,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
+/* Reads a small file without its byte order mark, and appends a NUL. -EINVAL if the text is UTF-16,
+ * -EFBIG if it does not fit into `text_bytes`. The caller adds the file's name to the error. */
+int text_file_load(int fd, char *text, size_t text_bytes, size_t *ret_length, struct error *error);
+
 /* Zero-initialised except for `file`. */
 struct text_file {
     FILE *file;

@@ -1,9 +1,9 @@
 #include "common/config/cluster_key.h"
 
+#include "common/base64.h"
 #include "common/buffer.h"
 #include "common/config/secret.h"
 #include "common/entropy.h"
-#include "common/text.h"
 #include "common/wire.h"
 
 #include <errno.h>
@@ -47,14 +47,9 @@ static bool parse_line(char *line, struct cluster_key *ret_key)
     return true;
 }
 
-static int parse(char *text, size_t length, const char *path, struct cluster_keys *into,
-                 struct error *error)
+static int parse(char *text, const char *path, struct cluster_keys *into, struct error *error)
 {
     unsigned number = 0;
-    size_t begin;
-    if (!text_find_begin(text, length, &begin))
-        return error_set(error, -EINVAL, "cluster_key_file %s: " TEXT_IS_UTF16, path);
-    text += begin;
     into->count = 0;
     for (char *line; (line = strsep(&text, "\n"));) {
         number++;
@@ -83,7 +78,7 @@ static int read_file(struct cluster_keys *keys, struct error *error)
     struct cluster_keys found = *keys;
     int code = secret_read(&file, error);
     if (!code)
-        code = parse(text, file.length, keys->path, &found, error);
+        code = parse(text, keys->path, &found, error);
     found.read_as = file.status;
     found.version++;
     if (!code)

@@ -1,7 +1,7 @@
 #include "common/config/members_file.h"
 
 #include "common/config/config.h"
-#include "common/text.h"
+#include "common/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -45,14 +45,9 @@ static const char *add_line(struct ids *ids, const char *line)
 /* Changes the text, which has a NUL after its `length` bytes. Sets *ret_line if one line is wrong. */
 static const char *parse(char *text, size_t length, struct ids *ids, unsigned *ret_line)
 {
-    size_t begin = 0;
-    if (length > MEMBERS_FILE_BYTES_MAX)
-        return "too long";
-    if (!text_find_begin(text, length, &begin))
-        return TEXT_IS_UTF16;
     if (strlen(text) != length)
         return "not a text file";
-    char *rest = text + begin;
+    char *rest = text;
     for (unsigned line = 1; rest; line++) {
         const char *problem = add_line(ids, trim(strsep(&rest, "\n")));
         if (problem) {
@@ -70,22 +65,21 @@ static int compare_ids(const void *one, const void *other)
 
 int members_file_read(const char *path, struct member_list *ret_list, struct error *error)
 {
-    char text[MEMBERS_FILE_BYTES_MAX + 2];
+    char text[MEMBERS_FILE_BYTES_MAX + 1];
     struct ids ids = {.count = 0};
     ret_list->ids[0] = '\0';
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    ssize_t length = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
-    int code = -errno;
-    if (fd >= 0)
-        (void)close(fd);
-    if (length < 0) {
-        (void)error_set_errno(error, code, "cannot read members_file %s", path);
+    if (fd < 0) {
+        int code = error_set_errno(error, -errno, "cannot read members_file %s", path);
         (void)error_explain(error, code, path);
         return -EINVAL;
     }
-    text[length] = '\0';
+    struct error reason;
+    size_t length;
     unsigned line = 0;
-    const char *problem = parse(text, (size_t)length, &ids, &line);
+    int code = text_file_load(fd, text, sizeof(text), &length, &reason);
+    (void)close(fd);
+    const char *problem = code ? reason.text : parse(text, length, &ids, &line);
     if (line)
         return error_set(error, -EINVAL, "members_file %s: line %u: %s", path, line, problem);
     if (problem)

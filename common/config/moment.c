@@ -5,6 +5,7 @@
 #include "common/text.h"
 
 #include <ctype.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -101,7 +102,7 @@ static bool parse_age(const char *text, uint64_t *ret_ms)
     uint64_t age_ms;
     if (config_parse_duration_ms(text, &age_ms, NULL))
         return false;
-    return !__builtin_sub_overflow(clock_wall_ms(), age_ms, ret_ms);
+    return !ckd_sub(ret_ms, clock_wall_ms(), age_ms);
 }
 
 bool moment_parse(const char *text, struct moment *ret_moment)

@@ -1,5 +1,7 @@
 #include "common/config/secret.h"
 
+#include "common/text_file.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -29,14 +31,9 @@ static int read_text(int fd, struct secret_text *file, struct error *error)
     int code = secret_check(file->name, file->path, &file->status, false, error);
     if (code)
         return code;
-    ssize_t length = read(fd, file->text, file->bytes_max);
-    if (length < 0)
-        return error_set_errno(error, -errno, "cannot read %s %s", file->name, file->path);
-    if ((size_t)length == file->bytes_max)
-        return error_set(error, -EINVAL, "%s %s: too long", file->name, file->path);
-    file->text[length] = '\0';
-    file->length = (size_t)length;
-    return 0;
+    struct error reason;
+    code = text_file_load(fd, file->text, file->bytes_max, &file->length, &reason);
+    return code ? error_set(error, code, "%s %s: %s", file->name, file->path, reason.text) : 0;
 }
 
 int secret_read(struct secret_text *file, struct error *error)

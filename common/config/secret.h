@@ -15,7 +15,7 @@ int secret_check(const char *name, const char *path, const struct stat *status, 
 
 struct secret_text {
     const char *name, *path; /* the configuration key, and its value */
-    char *text;              /* receives the content and a NUL */
+    char *text;              /* receives the text, as in text_file_load */
     size_t bytes_max;        /* of `text` */
     size_t length;
     struct stat status;

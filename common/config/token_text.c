@@ -3,7 +3,6 @@
 #include "common/config/config.h"
 #include "common/config/secret.h"
 #include "common/entropy.h"
-#include "common/text.h"
 
 #include <errno.h>
 #include <string.h>
@@ -42,11 +41,8 @@ static bool parse_word(char *word, struct token_text *ret_token)
 static int parse(char *text, size_t length, const char *path, struct token_text *ret_token,
                  struct error *error)
 {
-    size_t begin;
     char *rest = NULL;
-    if (!text_find_begin(text, length, &begin))
-        return error_set(error, -EINVAL, KEY " %s: " TEXT_IS_UTF16, path);
-    char *word = strlen(text) == length ? strtok_r(text + begin, SPACE, &rest) : NULL;
+    char *word = strlen(text) == length ? strtok_r(text, SPACE, &rest) : NULL;
     if (word && !strtok_r(NULL, SPACE, &rest) && parse_word(word, ret_token))
         return 0;
     return error_set(error, -EINVAL,

@@ -2,9 +2,9 @@
  * once. It is read as a stream of libyaml events. Errors name the line; the caller must not use the
  * configuration after an error. */
 #include "common/accepted_config.h"
+#include "common/base64.h"
 #include "common/config/places.h"
 #include "common/config/value.h"
-#include "common/text.h"
 
 #include <errno.h>
 #include <stdio.h>

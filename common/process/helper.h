@@ -14,6 +14,3 @@ pid_t helper_fork(const char *name, int fd);
 pid_t helper_start(const char *name, int *ret_fd);
 /* Closes that end, and returns whether the child has exited in time. */
 bool helper_finish(pid_t pid, int fd, int wait_ms);
-
-/* Closes all descriptors above HELPER_FD. */
-void helper_close_others(void);

@@ -19,7 +19,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -60,7 +59,7 @@ static void become(const struct child_plan *plan, const char *path, pid_t parent
 
     /* For the descriptors that the supervisor has inherited. Fails on old kernels, but its own are
      * close-on-exec anyway. */
-    (void)syscall(__NR_close_range, STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
+    (void)close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
     int shared_fd = fcntl(plan->shared_fd, F_DUPFD_CLOEXEC, SHARED_FD + 1); /* it may be 3 */
     if (pass_fd(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) ||
         pass_fd(plan->output_fd, STDOUT_FILENO) || pass_fd(plan->error_fd, STDERR_FILENO))

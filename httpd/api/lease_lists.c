@@ -1,5 +1,6 @@
 #include "httpd/api/lease_lists.h"
 
+#include "common/json_bytes.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/range.h"

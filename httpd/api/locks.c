@@ -1,6 +1,7 @@
 #include "httpd/api/locks.h"
 
 #include "common/text.h"
+#include "common/utf8.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/lease_lists.h"
 #include "httpd/api/leases.h"

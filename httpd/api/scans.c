@@ -1,6 +1,7 @@
 #include "httpd/api/scans.h"
 
 #include "common/clock.h"
+#include "common/json_bytes.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/httpd.h"

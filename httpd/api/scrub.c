@@ -1,6 +1,6 @@
 #include "httpd/api/scrub.h"
 
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "httpd/api/answer.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/daemons/rpc.h"

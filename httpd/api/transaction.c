@@ -1,6 +1,6 @@
 #include "httpd/api/transaction.h"
 
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/transaction_read.h"
 #include "httpd/backend/auth/access.h"

@@ -1,6 +1,6 @@
 #include "httpd/api/usage.h"
 
-#include "common/text.h"
+#include "common/json_bytes.h"
 
 #include <inttypes.h>
 

@@ -1,5 +1,6 @@
 #include "httpd/api/watch_request.h"
 
+#include "common/text.h"
 #include "httpd/api/watches.h"
 #include "httpd/backend/auth/access.h"
 

@@ -4,9 +4,10 @@
 #include "common/config/secret.h"
 #include "common/file.h"
 #include "common/logger.h"
-#include "common/text.h"
+#include "common/text_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <gnutls/x509.h>
 #include <limits.h>
 #include <stdio.h>
@@ -57,20 +58,19 @@ static int fail(struct error *error, const char *path, int gnutls_code)
     return error_set(error, -EINVAL, "cannot use %s: %s", path, gnutls_strerror(gnutls_code));
 }
 
-/* The text belongs to the caller, also after an error. GnuTLS skips a byte order mark by itself. */
+/* The text belongs to the caller, also after an error. */
 static int read_text(const char *path, gnutls_datum_t *ret_text, struct error *error)
 {
-    size_t length = 0, begin;
-    uint8_t *bytes = memory_new(FILE_BYTES_MAX);
-    int code = file_read_whole("certificate.read", path, bytes, FILE_BYTES_MAX, &length);
-    if (code) {
-        free(bytes);
+    struct error reason;
+    size_t length = 0;
+    int fd, code = file_open("certificate.read", path, O_RDONLY, 0, &fd);
+    if (code)
         return error_explain(error, error_set_errno(error, code, "cannot read %s", path), path);
-    }
-    *ret_text = (gnutls_datum_t){.data = bytes, .size = (unsigned)length};
-    return text_find_begin(bytes, length, &begin)
-               ? 0
-               : error_set(error, -EINVAL, "cannot use %s: " TEXT_IS_UTF16, path);
+    char *text = memory_new(FILE_BYTES_MAX + 1);
+    code = text_file_load(fd, text, FILE_BYTES_MAX + 1, &length, &reason);
+    file_close(fd);
+    *ret_text = (gnutls_datum_t){.data = (uint8_t *)text, .size = (unsigned)length};
+    return code ? error_set(error, code, "cannot use %s: %s", path, reason.text) : 0;
 }
 
 static void note_expiry(struct certificate *into, gnutls_x509_crt_t one, const char *file)

@@ -1,6 +1,6 @@
 #include "httpd/report/busiest.h"
 
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "httpd/http/request.h"
 
 #include <stdlib.h>

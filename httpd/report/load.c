@@ -1,7 +1,7 @@
 #include "httpd/report/load.h"
 
 #include "common/bus/bus.h"
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "httpd/api/answer.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"

@@ -1,5 +1,6 @@
 #include "httpd/report/nodes.h"
 
+#include "common/json_bytes.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/backend/daemons/rpc.h"

@@ -1,7 +1,7 @@
 #include "repl/client/batch.h"
 
 #include "common/clock.h"
-#include "common/text.h"
+#include "common/json_bytes.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 #include "repl/client/display.h"
 
+#include "common/base64.h"
 #include "common/text.h"
 
 #include <stdint.h>

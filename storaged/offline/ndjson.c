@@ -1,7 +1,7 @@
 #include "storaged/offline/ndjson.h"
 
 #include "common/json.h"
-#include "common/text.h"
+#include "common/json_bytes.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,7 +3,6 @@
 #include "storaged/tree/pager_private.h"
 
 #include <fcntl.h>
-#include <linux/mman.h> /* glibc has MADV_POPULATE_READ only since 2.35 */
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <unistd.h>

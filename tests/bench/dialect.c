@@ -2,7 +2,7 @@
  * the servers. */
 #include "tests/bench/dialect.h"
 
-#include "common/text.h"
+#include "common/base64.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,10 +1,11 @@
 #include "deploy/admin/init/merge.h"
 
 #include "common/file.h"
-#include "common/text.h"
+#include "common/text_file.h"
 #include "deploy/admin/init/init_limits.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 
 #define KEY_BYTES 64u /* with a space on each side */
@@ -105,20 +106,22 @@ static bool put_settings(const struct output *output, const char *old)
 int merge_file(const struct merge *merge, struct buffer *into, struct error *error)
 {
     static char old[INIT_SETTINGS_BYTES_MAX + 1];
-    size_t length = 0, begin = 0;
-    int code = file_read_whole("init.read", merge->path, old, sizeof(old) - 1, &length);
+    struct error reason = {"not a text file"};
+    size_t length;
+    int fd, code = file_open("init.read", merge->path, O_RDONLY, 0, &fd);
     if (code == -ENOENT) {
         buffer_printf(into, "%s", merge->fresh);
         return 0;
     }
     if (code)
         return error_set_errno(error, code, "cannot read %s", merge->path);
-    old[length] = '\0';
-    if (!text_find_begin(old, length, &begin) || strlen(old) != length)
-        return error_set(error, -EINVAL, "%s: it is not text in UTF-8: save it as such",
-                         merge->path);
+    code = text_file_load(fd, old, sizeof(old), &length, &reason);
+    file_close(fd);
+    if (code || strlen(old) != length)
+        return error_set(error, code ? code : -EINVAL, "cannot read %s: %s", merge->path,
+                         reason.text);
     struct output output = {merge, into, strstr(old, "\r\n") ? "\r\n" : "\n"};
-    if (!put_settings(&output, old + begin))
+    if (!put_settings(&output, old))
         return error_set(
             error, -EINVAL,
             "%s: cannot keep its settings: begin each with its key in the first column, "

@@ -2,6 +2,7 @@
 
 #include "common/config/value.h"
 #include "common/text.h"
+#include "common/text_file.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -9,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define HOST_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-_."
 
@@ -286,26 +288,25 @@ static int read_line(struct roster *roster, char *line, struct error *error)
 int roster_read(struct roster *roster, struct error *error)
 {
     struct error reason = {""};
-    char *line = NULL;
-    size_t capacity = 0, number = 0;
-    int code = 0;
-    FILE *file = fopen(ROSTER_PATH, "re");
-    if (!file)
+    struct buffer line = {0};
+    struct text_file text = {.file = fopen(ROSTER_PATH, "re")};
+    if (!text.file)
         return error_set_errno(error, -errno, "cannot read " ROSTER_PATH);
-    for (ssize_t length; !code && (length = getline(&line, &capacity, file)) > 0;) {
-        size_t begin = 0;
-        if (!number++ && !text_find_begin(line, (size_t)length, &begin))
-            code = error_set(&reason, -EINVAL, TEXT_IS_UTF16);
-        else
-            code = read_line(roster, line + begin, &reason);
+    int code = text_file_begin(&text, &reason);
+    while (!code && text_file_peek(&text) != EOF) {
+        text_file_take_line(&text, SIZE_MAX, &line);
+        buffer_append(&line, "", 1);
+        code = read_line(roster, (char *)line.bytes, &reason);
     }
-    if (!code && ferror(file))
+    if (!code && ferror(text.file))
         code = error_set_errno(&reason, -errno, "cannot read it");
-    free(line);
-    (void)fclose(file);
+    buffer_free(&line);
+    (void)fclose(text.file);
     for (unsigned i = 0; i < roster->count; i++)
         roster->entries[i].is_new = false;
-    return code ? error_set(error, code, ROSTER_PATH ":%zu: %s", number, reason.text) : 0;
+    return code ? error_set(error, code, ROSTER_PATH ":%zu: %s", (size_t)MAX(text.line, 1),
+                            reason.text)
+                : 0;
 }
 
 void roster_format(const struct roster *roster, struct buffer *into)

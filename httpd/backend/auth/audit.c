@@ -1,8 +1,8 @@
 #include "httpd/backend/auth/audit.h"
 
 #include "common/buffer.h"
+#include "common/json_bytes.h"
 #include "common/logger.h"
-#include "common/text.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/client_name.h"
 #include "httpd/backend/front_state.h"

@@ -1,6 +1,6 @@
 /* The methods of Auth that write. Their routes have checked the client's right. */
+#include "common/base64.h"
 #include "common/entropy.h"
-#include "common/text.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/steps.h"
 #include "httpd/etcd/rpc/keys.h"

@@ -1,6 +1,6 @@
 #include "httpd/etcd/auth/login.h"
 
-#include "common/text.h"
+#include "common/base64.h"
 #include "httpd/backend/auth/access.h"
 #include "proto/format_table.h"
 

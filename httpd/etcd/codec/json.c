@@ -1,5 +1,6 @@
 #include "httpd/etcd/codec/json.h"
 
+#include "common/base64.h"
 #include "common/text.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/fields.h"

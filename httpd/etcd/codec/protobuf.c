@@ -1,6 +1,6 @@
 #include "httpd/etcd/codec/protobuf.h"
 
-#include "common/text.h"
+#include "common/utf8.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/protobuf_field.h"
 

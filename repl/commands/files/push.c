@@ -4,7 +4,7 @@
  * Keys that expire belong to the program that renews them, and are neither written nor deleted. */
 #include "repl/commands/functions.h"
 
-#include "common/text.h"
+#include "common/utf8.h"
 #include "repl/client/listing.h"
 #include "repl/commands/files/folder_path.h"
 #include "repl/commands/files/push_files.h"

@@ -2,7 +2,7 @@
  * the last ones, and prints them in the opposite order. */
 #include "repl/commands/history/log.h"
 
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "repl/client/changes.h"
 #include "repl/commands/functions.h"
 #include "repl/commands/history/pattern.h"

@@ -1,7 +1,7 @@
 #include "repl/commands/functions.h"
 
 #include "common/config/moment.h"
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "repl/client/request.h"
 #include "repl/client/undoable.h"
 #include "repl/commands/history/diff.h"

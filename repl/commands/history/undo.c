@@ -5,8 +5,8 @@
  * Programs parse the output of a plain --prefix, so only patterns list the skipped keys. */
 #include "repl/commands/history/undo.h"
 
+#include "common/json_bytes.h"
 #include "common/progress.h"
-#include "common/text.h"
 #include "repl/client/listing.h"
 #include "repl/client/undoable.h"
 #include "repl/commands/history/undo_notes.h"

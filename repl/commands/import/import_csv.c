@@ -1,6 +1,6 @@
 #include "repl/commands/import/import_csv.h"
 
-#include "common/text.h"
+#include "common/utf8.h"
 #include "repl/client/word.h"
 
 #include <errno.h>

@@ -1,6 +1,7 @@
 #include "repl/commands/import/import_document.h"
 
 #include "common/text.h"
+#include "common/utf8.h"
 #include "repl/client/limits.h"
 
 #include <errno.h>

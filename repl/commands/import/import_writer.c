@@ -1,7 +1,7 @@
 #include "repl/commands/import/import_writer.h"
 
+#include "common/json_bytes.h"
 #include "common/progress.h"
-#include "common/text.h"
 #include "repl/client/request.h"
 
 #include <inttypes.h>

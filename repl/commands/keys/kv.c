@@ -1,6 +1,6 @@
 #include "repl/commands/functions.h"
 
-#include "common/text.h"
+#include "common/json_bytes.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 #include "repl/commands/keys/delete_prefix.h"

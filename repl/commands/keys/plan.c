@@ -1,7 +1,7 @@
 #include "repl/commands/keys/plan.h"
 
+#include "common/json_bytes.h"
 #include "common/progress.h"
-#include "common/text.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/listing.h"
 

@@ -29,6 +29,7 @@
 #include "common/clock.h"
 #include "common/config/config.h"
 #include "common/text.h"
+#include "common/utf8.h"
 #include "repl/client/child.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/request.h"

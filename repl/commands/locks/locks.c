@@ -2,7 +2,7 @@
  * same form. */
 #include "repl/commands/functions.h"
 
-#include "common/text.h"
+#include "common/base64.h"
 #include "repl/client/request.h"
 #include "repl/client/table.h"
 

@@ -1,6 +1,6 @@
 #include "repl/commands/top/page.h"
 
-#include "common/text.h"
+#include "common/base64.h"
 #include "repl/client/table.h"
 
 #include <stdarg.h>

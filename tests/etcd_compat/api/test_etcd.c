@@ -5,7 +5,7 @@
  * this name. Headers are checked and omitted. */
 #include "tests/unit/unit.h"
 
-#include "common/text.h"
+#include "common/base64.h"
 #include "tests/support/harness/client.h"
 #include "tests/support/harness/node.h"
 

@@ -3,7 +3,7 @@
 #include "tests/search/fuzz/scratch.h"
 
 #include "common/limits.h"
-#include "common/text.h"
+#include "common/utf8.h"
 #include "repl/commands/import/import_format.h"
 
 #include <assert.h>

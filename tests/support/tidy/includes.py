@@ -200,9 +200,9 @@ def frozen_formats(texts):
 
 
 def nettle_uses(texts):
-    """The headers are installed with those of GnuTLS, so the compiler does not object."""
+    """Nettle 4 has changed its digests and decoders, but not the base64 encoder."""
     for file, text in texts.items():
-        if re.search(r"#\s*include\s*<nettle/", text):
+        if file != "common/base64.c" and re.search(r"#\s*include\s*<nettle/", text):
             yield f"{file} includes Nettle, whose versions 3 and 4 are incompatible: use <gnutls/crypto.h>"
 
 

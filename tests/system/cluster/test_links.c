@@ -10,7 +10,6 @@
 #include "tests/support/harness/node.h"
 
 #include <arpa/inet.h>
-#include <curl/curlver.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -195,10 +194,6 @@ START_TEST(test_links_to_a_silent_name_server_do_not_block_raftd)
         .sin_family = AF_INET, .sin_port = htons(53), .sin_addr.s_addr = inet_addr("127.0.0.9")};
     char query[512];
     unsigned queries = 0;
-    if (!CURL_AT_LEAST_VERSION(7, 87, 0)) {
-        printf("skipped: libcurl is older than 7.87\n");
-        return;
-    }
     if (!enter_machine())
         return;
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -1,6 +1,9 @@
+#include "common/base64.h"
 #include "common/json.h"
+#include "common/json_bytes.h"
 #include "common/text.h"
 
+#include "common/utf8.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

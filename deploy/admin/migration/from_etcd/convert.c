@@ -2,6 +2,7 @@
 
 #include "common/config/value.h"
 #include "common/text.h"
+#include "common/utf8.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/migration/from_etcd/reasons.h"
 

@@ -71,7 +71,7 @@ static pid_t fork_standby(const struct config *config, int *ret_fd)
         (void)signal(SIGTERM, SIG_DFL);
         if (dup2(fds[1], HELPER_FD) < 0 || fcntl(HELPER_FD, F_SETFD, FD_CLOEXEC) < 0)
             _exit(EXIT_CODE_FAILURE);
-        helper_close_others();
+        closefrom(HELPER_FD + 1);
         _exit(standby_serve(config, HELPER_FD, HELPER_FD));
     }
     pid = pid < 0 ? -errno : pid;

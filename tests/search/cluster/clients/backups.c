@@ -1,5 +1,6 @@
 /* A backup, in ConureDB's format or in etcd's, is one state of the ledger. The readers of a restore verify its
  * checksums. */
+#include "common/base64.h"
 #include "proto/contracts/revisions.h"
 #include "storaged/backup/check.h"
 #include "storaged/etcd/bolt_reader.h"
@@ -8,7 +9,6 @@
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 
-#include "common/text.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>

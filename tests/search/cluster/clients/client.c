@@ -1,6 +1,6 @@
 #include "tests/search/cluster/clients/client.h"
 
-#include "common/text.h"
+#include "common/base64.h"
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/grpc/channel.h"
 #include "tests/search/cluster/grpc/gateway.h"

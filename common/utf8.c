@@ -1,0 +1,49 @@
+#include "common/utf8.h"
+
+#include <assert.h>
+#include <string.h>
+#include <unistr.h>
+
+/* Checks eight bytes at a time, because most stored text is ASCII, for which libunistring is many
+ * times slower. */
+static size_t ascii_length(const uint8_t *bytes, size_t length)
+{
+    size_t at = 0;
+    for (uint64_t eight; at + sizeof(eight) <= length; at += sizeof(eight)) {
+        memcpy(&eight, bytes + at, sizeof(eight));
+        if (eight & 0x8080808080808080u)
+            break;
+    }
+    while (at < length && bytes[at] < 0x80)
+        at++;
+    return at;
+}
+
+/* No character contains an ASCII byte, so each run of other bytes is valid or invalid by itself. */
+bool utf8_is_valid(const uint8_t *bytes, size_t length)
+{
+    for (size_t at = ascii_length(bytes, length); at < length;
+         at += ascii_length(bytes + at, length - at)) {
+        size_t begin = at;
+        while (at < length && bytes[at] >= 0x80)
+            at++;
+        if (u8_check(bytes + begin, at - begin))
+            return false;
+    }
+    return true;
+}
+
+bool text_is_readable(const uint8_t *bytes, size_t length)
+{
+    for (size_t i = 0; i < length; i++)
+        if (bytes[i] < ' ' || bytes[i] == 0x7f)
+            return false;
+    return utf8_is_valid(bytes, length);
+}
+
+size_t utf8_encode(uint32_t code_point, uint8_t into[4])
+{
+    int length = u8_uctomb(into, code_point, 4);
+    assert(length > 0);
+    return (size_t)length;
+}
