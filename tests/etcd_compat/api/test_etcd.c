@@ -551,7 +551,7 @@ static const char *watch(const char *request, unsigned messages, const char *put
     curl_easy_setopt(curl, CURLOPT_COPYPOSTFIELDS, expand(request));
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_messages);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, &stream);
-    int code = curl_easy_perform(curl);
+    CURLcode code = curl_easy_perform(curl);
     curl_easy_cleanup(curl);
     ck_assert_msg(code == (messages ? CURLE_WRITE_ERROR : CURLE_OK), "%d: %s", code, stream.text);
     return without_headers(stream.text);

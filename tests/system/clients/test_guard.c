@@ -139,7 +139,7 @@ static void wait_for_renewals(struct client *client, const char *header)
 {
     double before, now = remaining_s(client, header);
     for (unsigned i = 0; i < 2; i++)
-        NODE_WAIT(&node, (before = now, now = remaining_s(client, header)) > before, 10000);
+        NODE_WAIT(&node, (before = now, now = remaining_s(client, header), now > before), 10000);
 }
 
 /* ---- the end of a job ---- */

@@ -63,9 +63,11 @@ START_TEST(test_forward_every_node_knows_the_time_of_an_entry)
     for (unsigned node = 0; node < NODES; node++)
         CLUSTER_WAIT(&cluster, put_changes_time(node, before.applied_time), CLOCK_MS_MAX);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
-    for (unsigned node = 1; node < NODES; node++)
-        ck_assert_str_eq(status_of(&cluster.pages, node).applied_time,
-                         status_of(&cluster.pages, 0).applied_time);
+    for (unsigned node = 1; node < NODES; node++) {
+        struct node_status other = status_of(&cluster.pages, node);
+        struct node_status first = status_of(&cluster.pages, 0);
+        ck_assert_str_eq(other.applied_time, first.applied_time);
+    }
     end_cluster();
 }
 END_TEST

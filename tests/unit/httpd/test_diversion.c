@@ -52,7 +52,7 @@ static void begin(enum availability_others others)
 {
     front = (struct front){.config = &config};
     front.availability.state.kind = AVAILABILITY_MEMBER;
-    front.availability.others = others;
+    front.availability.others = (uint8_t)others;
     conditions = mark = 0;
     now_ms = 1000000;
     due_ms = 0;

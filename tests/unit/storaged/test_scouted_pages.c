@@ -237,7 +237,7 @@ static void try_access(void)
         TRY((choice ? token_create_encode : token_delete_encode), &token);
     else
         TRY(auth_change_encode,
-            &(struct auth_change){PICK(AUTH_ADD_USER, AUTH_DELETE_USER),
+            &(struct auth_change){(enum auth_action)PICK(AUTH_ADD_USER, AUTH_DELETE_USER),
                                   .user = (uint8_t *)token.id, .user_bytes = 1});
 }
 

@@ -113,7 +113,8 @@ static void list_pages(struct client *client)
 {
     static const char *const parameters[VIEWS] = {
         "", "&keys_only=1", "&leases=1", "&delimiter=/", "&search=", "&count_only=1"};
-    struct list list = {folders[random_below(COUNT(folders))], random_below(VIEWS), one_in(3)};
+    struct list list = {folders[random_below(COUNT(folders))], (enum view)random_below(VIEWS),
+                        one_in(3)};
     uint64_t at = one_in(3) ? earlier_revision() : 0;
     char target[192];
     if (list.view == SEARCH)

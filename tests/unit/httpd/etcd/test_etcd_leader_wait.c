@@ -65,7 +65,7 @@ static void begin(enum availability_others others)
     fixture.front.read_ms_max = LIMIT_ETCD_WAIT_MS;
     fixture.lease.ttl_ms = 5000;
     fixture.result = &done;
-    fixture.availability.others = others;
+    fixture.availability.others = (uint8_t)others;
     http2_client_open(&client, &fixture, 0);
     HTTP2_WAIT_FOR(&client, is_greeted());
     clock_stop_after_ms(0);

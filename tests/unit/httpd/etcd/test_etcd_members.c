@@ -126,7 +126,7 @@ END_TEST
 
 static void set_others(enum availability_others others)
 {
-    fixture.availability.others = others;
+    fixture.availability.others = (uint8_t)others;
     fixture_set_conditions(&fixture, 0);
     WAIT_UNTIL(fixture.front.availability.others == others, fixture_turn(&fixture, 1));
 }

@@ -263,8 +263,10 @@ START_TEST(test_install_is_not_repeated_until_the_disk_has_more_space)
 {
     struct capture *capture = refused_leader();
     transfers = 0;
-    for (unsigned i = 0; i < 20; i++)
-        ck_assert_str_eq(attempt(capture).reason, STORE_SMALL_DISK_TEXT);
+    for (unsigned i = 0; i < 20; i++) {
+        struct install_reply reply = attempt(capture);
+        ck_assert_str_eq(reply.reason, STORE_SMALL_DISK_TEXT);
+    }
     ck_assert_uint_eq(transfers, 0);
     struct store_status status = harness_status(&harness);
     ck_assert_uint_eq(status.health, PROTO_STATUS_NO_SPACE);

@@ -102,14 +102,16 @@ START_TEST(test_tokens_deleted_ones_change_nothing)
     ck_assert_uint_eq(put_by(store, 12345, "c", 0, 0), PROTO_STATUS_NO_TOKEN);
     ck_assert_uint_eq(delete (store, first, "second"), PROTO_STATUS_NO_TOKEN);
     ck_assert_uint_eq(delete (store, second, "first"), PROTO_STATUS_NOT_FOUND);
-    ck_assert_mem_eq(status_of(store).state_hash, deleted.state_hash, 16);
+    struct store_status refused = status_of(store);
+    ck_assert_mem_eq(refused.state_hash, deleted.state_hash, 16);
     ck_assert_uint_eq(delete (store, second, "second"), PROTO_STATUS_REFUSED); /* the last one */
     ck_assert_uint_eq(delete (store, TOKEN_ADMIN, "second"), PROTO_STATUS_OK);
     ck_assert_uint_eq(put_by(store, second, "c", 0, 0), PROTO_STATUS_NO_TOKEN);
     ck_assert_uint_eq(put_by(store, 0, "c", 0, 0), PROTO_STATUS_OK);
     for (unsigned i = 0; i < 3; i++)
         (void)del(store, &"abc"[i], 1);
-    ck_assert_mem_eq(status_of(store).state_hash, before.state_hash, 16); /* nothing is left */
+    struct store_status after = status_of(store);
+    ck_assert_mem_eq(after.state_hash, before.state_hash, 16); /* nothing is left */
     store_close(store);
     leave_folder();
 }
@@ -130,7 +132,8 @@ START_TEST(test_tokens_survive_a_restart)
     ck_assert_uint_eq(delete (store, number, "app"), PROTO_STATUS_OK);
     ck_assert_uint_eq(delete (store, TOKEN_ADMIN, "ci"), PROTO_STATUS_OK);
     (void)del(store, "a", 1);
-    ck_assert_mem_eq(status_of(store).state_hash, (uint8_t[16]){0}, 16);
+    struct store_status after = status_of(store);
+    ck_assert_mem_eq(after.state_hash, (uint8_t[16]){0}, 16);
     store_close(store);
     check_clean();
     leave_folder();
