@@ -2,9 +2,10 @@
 
 #include "httpd/http/reply.h"
 
-const char openapi_text[] =
-#include "httpd/api/openapi.inc" /* openapi.json with each line as a string literal */
-    ;
+/* Debian's ccache overlooks a change to an embedded file, unless the source mentions __TIME__. */
+const char openapi_text[] = {
+#embed "openapi.json" suffix(, '\0')
+};
 
 void openapi_serve(struct request *request)
 {

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Compresses the files of the console, and prints a row of `struct reply_file` (httpd/http/reply.h) for each.
+"""Compresses the files of the console, one after the other, into BLOB. TABLE embeds that file, and has a
+`struct reply_file` (httpd/http/reply.h) for each part.
 
-usage: embed.py FILE=PATH ... [--library FILE=PATH] ...
+usage: embed.py TABLE BLOB FILE=PATH ... [--library FILE=PATH] ...
 
 FILE is served as /console/PATH. The script of a library is loaded when it is needed, and may consist of several files.
 If its FILE is empty, it only logs a warning.
@@ -14,17 +15,12 @@ import or export stands at the beginning of a line, and nothing is exported that
 import argparse
 import gzip
 import hashlib
+import pathlib
 import posixpath
 import re
 import sys
 
 TYPES = {"html": "text/html; charset=utf-8", "css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
-
-
-def literal(data):
-    """The bytes as lines of string literals. Octal escapes have three digits, so that none takes the next character."""
-    rows = [data[at:at + 32] for at in range(0, len(data), 32)]
-    return "\n".join('        "' + "".join(f"\\{byte:03o}" for byte in row) + '"' for row in rows)
 
 
 def name_of(path):
@@ -70,6 +66,8 @@ def join_modules(sources, first, libraries):
 
 def main():
     parser = argparse.ArgumentParser()
+    parser.add_argument("table", type=pathlib.Path)
+    parser.add_argument("blob", type=pathlib.Path)
     parser.add_argument("sources", nargs="+")
     parser.add_argument("--library", action="append", default=[])
     arguments = parser.parse_args()
@@ -93,14 +91,18 @@ def main():
             files[path] = text
     files["main.js"] = join_modules(modules, "main.js", libraries)
     files["style.css"] = "".join(styles)
-    print("static const struct reply_file files[] = {")
+    blob, rows = b"", ""
     for path, text in files.items():
         content = text.encode()
+        # With the tag, the table changes whenever the blob does. ccache needs that, because it overlooks #embed.
         tag = int.from_bytes(hashlib.sha256(content).digest()[:7], "big") + 1
         data = gzip.compress(content, mtime=0)
-        print(f'    {{"/console/{path}", "{TYPES[path.rsplit(".", 1)[1]]}",\n     (const uint8_t *)\n{literal(data)},')
-        print(f"     {len(data)}u, {tag}u}},")
-    print("};")
+        kind = TYPES[path.rsplit(".", 1)[1]]
+        rows += f'    {{"/console/{path}", "{kind}", blob + {len(blob)}, {len(data)}, {tag}u}},\n'
+        blob += data
+    arguments.blob.write_bytes(blob)
+    arguments.table.write_text(f'static const uint8_t blob[] = {{\n#embed "{arguments.blob.name}"\n}};\n'
+                               f"static const struct reply_file files[] = {{\n{rows}}};\n")
 
 
 main()
