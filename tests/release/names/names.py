@@ -32,7 +32,7 @@ from support.lib.timing import PATIENCE_S
 
 RELEASED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released.txt")
 REASONS = os.path.join(os.path.dirname(RELEASED), "../../../proto/contracts/reasons.def")
-PROGRAMS = ("conure-launch", "conure-doctor", "conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd",
+PROGRAMS = ("conure-launch", "conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd",
             "conure-repl")
 WATCH_SECONDS_MAX = 10
 WRITE_SECONDS = 15
@@ -120,7 +120,6 @@ def settings_of(build, *command):
 
 
 def names_in_help(build):
-    yield from (f"option conure-doctor {name}" for name in settings_of(build, "conure-doctor"))
     for program in PROGRAMS:
         text = run(build, program, "--help")
         if program == "conure-repl":

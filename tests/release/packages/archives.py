@@ -88,7 +88,7 @@ def check_processes(architecture):
     processes = {sh(f"cat /proc/{pid}/comm"): pid for pid in [node.pid, *children]}
     assert sorted(processes) == sorted(["conure-launch", *DAEMONS]), processes
     assert "raftd" in sh("conure-launch status")
-    assert "the node can read" in attempt("conure-doctor").stdout
+    assert "the node can read" in attempt("conure-launch doctor").stdout
     if is_native(architecture):
         for name, pid in processes.items():
             assert Path(Path(f"/proc/{pid}/cmdline").read_text().split("\0")[0]).name == name

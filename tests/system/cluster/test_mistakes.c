@@ -119,7 +119,7 @@ START_TEST(test_mistakes_known_copy_stays_refused)
     NODE_WAIT(&copy, node_log_count(&copy, "child_failed", "raftd", NULL), CLUSTER_SETTLE_MS);
     node_kill_all(&copy);
     (void)run_command(output, sizeof(output),
-                      "$CONURE_BIN/conure-doctor --config %s | grep data_dir", copy.config);
+                      "$CONURE_BIN/conure-launch doctor --config %s | grep data_dir", copy.config);
     ck_assert_msg(strstr(output, "is a clone of another member"), "%s", output);
 
     node_stop(original);
