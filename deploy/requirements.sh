@@ -1,8 +1,9 @@
 #!/bin/sh
 # Names all that the build lacks, with the packages of Fedora and RHEL. It installs nothing. meson checks the versions.
 set -eu
-compiler=${CC:-cc}
+compiler=$(sh "$(dirname "$0")/compiler.sh")
 program() { command -v "$1"; }
+compiler() { $compiler --version; }
 module() { pkg-config --exists "$1"; }
 # shellcheck disable=SC2086 # the flags are several words
 header() { echo "#include <$1>" | $compiler ${CPPFLAGS:-} ${CFLAGS:-} -E -; }
@@ -12,7 +13,7 @@ while read -r has name package; do
     "$has" "$name" > /dev/null 2>&1 && continue
     names="$names $name" packages="$packages $package"
 done << END
-program ${compiler%% *} gcc
+compiler gcc-16 gcc
 program meson meson
 program ninja ninja-build
 program pkg-config pkgconf-pkg-config
