@@ -19,14 +19,15 @@ sysroot="$work/sysroot" top="$work/$name"
 
 sh "$here/deploy/packages.sh" build "$cpu"
 rm -rf "$work/build" "$work/installed" "$work"/conuredb-* "$here/build-archive/"conuredb-*-"$architecture".tar.gz
-# libc-bin has the locale, and base-files the licences to which the copyright files refer.
-sh "$here/deploy/archive/sysroot.sh" "$architecture" "$sysroot" libc6-dev libc-bin base-files \
+# libgcc has the start-up code, libc-bin the locale, and base-files the licences to which the copyright files refer.
+sh "$here/deploy/archive/sysroot.sh" "$architecture" "$sysroot" libc6-dev "libgcc-$(/usr/bin/gcc -dumpversion)-dev" libc-bin base-files \
     $(grep -o '[a-z0-9-]*-dev\b' "$here/deploy/debian/control")
 
 # ---- the programs ----
 
+# Debian has no GCC 16, and one clang compiles for both architectures.
 compile() {
-    "$triplet-gcc" --sysroot="$sysroot" -std=gnu2x -O2 -Wall -Wextra -Wshadow -Wconversion -Werror -D_GNU_SOURCE \
+    clang-22 --target=$triplet --sysroot="$sysroot" -std=gnu23 -O2 -Wall -Wextra -Wshadow -Wconversion -Werror -D_GNU_SOURCE \
         -D_FORTIFY_SOURCE=2 -fstack-protector-strong -iquote "$here" "$@"
 }
 compile -static-pie -s -o "$work/start" "$here/deploy/archive/start.c"
@@ -35,7 +36,7 @@ compile -c -o "$work/bundled.o" "$here/deploy/archive/bundled.c"
 # Unlike RUNPATH, RPATH also applies to the libraries of libraries, and comes before LD_LIBRARY_PATH.
 cat > "$work/cross.ini" << END
 [binaries]
-c = [$(command -v ccache > /dev/null && echo "'ccache', ")'$triplet-gcc', '--sysroot=$sysroot']
+c = [$(command -v ccache > /dev/null && echo "'ccache', ")'clang-22', '--target=$triplet', '--sysroot=$sysroot']
 ar = '$triplet-ar'
 strip = '$triplet-strip'
 pkgconfig = 'pkg-config'
@@ -44,8 +45,9 @@ needs_exe_wrapper = true
 sys_root = '$sysroot'
 pkg_config_libdir = ['$sysroot/usr/lib/$triplet/pkgconfig', '$sysroot/usr/share/pkgconfig']
 [built-in options]
-c_link_args = ['$work/bundled.o', '-Wl,--wrap=setlocale', '-Wl,--dynamic-linker=/proc/self/fd/$loader_fd', '-Wl,-z,relro,-z,now',
-  '-Wl,--disable-new-dtags', '-Wl,-rpath,\$ORIGIN/../lib', '-Wl,-rpath-link,$sysroot/usr/lib/$triplet:$sysroot/lib/$triplet']
+c_link_args = ['$work/bundled.o', '-Wl,--wrap=setlocale,--wrap=iconv_open', '-Wl,--dynamic-linker=/proc/self/fd/$loader_fd',
+  '-Wl,-z,relro,-z,now', '-Wl,--disable-new-dtags', '-Wl,-rpath,\$ORIGIN/../lib',
+  '-Wl,-rpath-link,$sysroot/usr/lib/$triplet:$sysroot/lib/$triplet']
 [host_machine]
 system = 'linux'
 cpu_family = '$cpu'
@@ -88,6 +90,10 @@ echo "FILE DEBIAN_PACKAGE VERSION SOURCE (see https://snapshot.debian.org/)" > "
 bundle_needed "$top"/bin/.conure-*
 ln -s $loader "$top/lib/ld.so"
 bundle "$sysroot/usr/lib/locale/C.utf8/LC_CTYPE" locale/C.utf8/LC_CTYPE
+# All of them, or iconv would look for the others among those of the machine.
+for module in $(cd "$sysroot/usr/lib/$triplet" && find gconv -type f ! -name '*.cache'); do
+    bundle "$sysroot/usr/lib/$triplet/$module" "$module"
+done
 for embedded in python3-xstatic-js-yaml libjs-codemirror; do
     dpkg-query -W -f 'bin/.conure-httpd ${Package} ${Version} ${source:Package}=${source:Version}\n' $embedded >> "$top/licenses/VERSIONS"
     cp /usr/share/doc/$embedded/copyright "$top/licenses/$embedded"

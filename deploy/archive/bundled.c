@@ -2,6 +2,7 @@
  * machine's, and leaves nothing in the environment that other programs would inherit. */
 #include "deploy/archive/loader.h"
 
+#include <iconv.h>
 #include <limits.h>
 #include <locale.h>
 #include <nss.h>
@@ -11,7 +12,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-static char locales[PATH_MAX + 32];
+static char locales[PATH_MAX + 32], converters[PATH_MAX + 32];
 
 __attribute__((constructor)) static void bundled_start(void)
 {
@@ -26,15 +27,37 @@ __attribute__((constructor)) static void bundled_start(void)
     *name++ = '\0';
     (void)prctl(PR_SET_NAME, name + strlen("."));
     snprintf(locales, sizeof(locales), "%s/../lib/locale", directory);
+    snprintf(converters, sizeof(converters), "%s/../lib/gconv", directory);
 }
 
 /* The linker's --wrap gives these their names. */
 char *real_setlocale(int category, const char *name) __asm__("__real_setlocale");
 char *bundled_setlocale(int category, const char *name) __asm__("__wrap_setlocale");
+iconv_t real_iconv_open(const char *to, const char *from) __asm__("__real_iconv_open");
+iconv_t bundled_iconv_open(const char *to, const char *from) __asm__("__wrap_iconv_open");
+
+/* The C library reads its list of converters only once, for the first locale or conversion. */
+static void list_converters(void)
+{
+    if (getenv("GCONV_PATH"))
+        return;
+    (void)setenv("GCONV_PATH", converters, 1);
+    iconv_t any = real_iconv_open("UTF-8", "ASCII");
+    if (any != (iconv_t)-1)
+        (void)iconv_close(any);
+    (void)unsetenv("GCONV_PATH");
+}
+
+iconv_t bundled_iconv_open(const char *to, const char *from)
+{
+    list_converters();
+    return real_iconv_open(to, from);
+}
 
 /* The prompt needs C.UTF-8, which a machine without glibc does not have. */
 char *bundled_setlocale(int category, const char *name)
 {
+    list_converters();
     if (!name || strcmp(name, "C.UTF-8") != 0 || getenv("LOCPATH"))
         return real_setlocale(category, name);
     (void)setenv("LOCPATH", locales, 1);

@@ -146,6 +146,13 @@ def check_prompt(architecture):
         sh("conure-repl delete word")
 
 
+def check_encodings(architecture):
+    start_node()
+    for encoding, text, value in ("latin1", r"\344", "ä"), ("cp1252", r"\200", "€"), ("euc-jp", r"\244\242", "あ"):
+        sh(f"printf '{encoding}={text}\\n' | conure-repl import --format properties --encoding {encoding}")
+        assert sh(f"conure-repl get {encoding}") == value
+
+
 def check_system_cas(architecture):
     start("conure-launch --tls-cert /tls/node.pem --tls-key /tls/node.key")
     put = "conure-repl --server https://localhost:8081 put a 1"
