@@ -25,7 +25,7 @@ select_group() {
         $(sh "$here/deploy/compiler.sh") --version > /dev/null 2>&1 || install clang-22 libclang-rt-22-dev ;;
     package) install debhelper ;;
     image) install podman ;;
-    x86_64 | aarch64) [ "$1" = "$(uname -m)" ] || install "gcc-$(echo "$1" | tr _ -)-linux-gnu" ;;
+    x86_64 | aarch64) install clang-22 "binutils-$(echo "$1" | tr _ -)-linux-gnu" ;;
     debootstrap) install debootstrap util-linux ;;
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
     quick) install curl openssl procps iproute2 util-linux locales python3-protobuf python3-grpcio etcd-client ;;
@@ -34,7 +34,7 @@ select_group() {
     fuzzers) install clang-22 libclang-rt-22-dev llvm-22 ;;
     etcd) unpack etcd-server ;;
     system)
-        install git openssh-client btrfs-progs jq python3-requests python3-gevent mypy node-typescript node-undici zsh
+        install git openssh-client btrfs-progs jq python3-requests python3-gevent mypy zsh
         install python3-yaml python3-dotenv python3-javaproperties
         unpack nginx nginx-common e2fsprogs xfsprogs $promtool ;;
     browser)
@@ -50,10 +50,10 @@ select_group() {
         unpack haproxy nginx libnginx-mod-stream ;;
     programs)
         install bind9-dnsutils python3-etcd python3-etcd3 python3-etcd3gw python3-tooz python3-testtools python3-fixtures strace tzdata
-        has npm || install npm # other builds of Node.js include it, and conflict with Debian's
         unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
     pip) install git python3-pip python3-venv python3-build python3-hatchling python3-requests mypy ;;
-    web) install gunicorn uwsgi-core uwsgi-plugin-python3 python3-requests node-typescript ;;
+    web) install gunicorn uwsgi-core uwsgi-plugin-python3 python3-requests ;;
+    scripts) install node-typescript node-undici ;; # for the tests of the previous release
     kubernetes)
         install containernetworking-plugins buildah debootstrap nftables psmisc
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's

@@ -22,7 +22,7 @@ jobs:
       - name: Install what the checkout needs
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends ca-certificates git zstd
+          apt-get install -y -qq --no-install-recommends ca-certificates git zstd libatomic1 # the last is for Node.js
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
@@ -36,6 +36,9 @@ jobs:
             ~/.cache/conuredb
           key: ${{ inputs.name }}-${{ inputs.debian }}-${{ github.sha }}
           restore-keys: ${{ inputs.name }}-${{ inputs.debian }}-
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - if: inputs.conda
         uses: mamba-org/setup-micromamba@v2
         with:
