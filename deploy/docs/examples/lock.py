@@ -5,14 +5,9 @@ usage: lock.py NAME KEY
 import json
 import sys
 
-from cluster import Unavailable, call, db
-from compare_and_swap import update
-from conuredb import LockLost
-from former_names import Lock, acquire, http_errors, locked
+import conuredb
 
-# For programs that were written for earlier releases.
-__all__ = ["Lock", "LockLost", "TTL_S", "Unavailable", "acquire", "append", "call", "locked", "update"]
-TTL_S, RENEW_S, WAIT_S = 30, 2, 60
+db = conuredb.Client()
 
 
 def append(key: str, line: str, fence: int) -> None:
@@ -20,10 +15,9 @@ def append(key: str, line: str, fence: int) -> None:
     def change(old: str | None) -> str:
         journal = json.loads(old) if old else {"fence": 0, "lines": []}
         if fence < journal["fence"]:
-            raise LockLost("a later owner has written")
+            raise conuredb.LockLost("a later owner has written")
         return json.dumps({"fence": fence, "lines": [*journal["lines"], line]})
-    with http_errors():
-        db.update(key, change)
+    db.update(key, change)
 
 
 if __name__ == "__main__":

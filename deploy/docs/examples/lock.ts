@@ -1,12 +1,9 @@
 // Acquires a lock, prints its fencing token, and appends the lines of standard input to a journal in KEY.
 // usage: node lock.ts NAME KEY
 import {createInterface} from 'node:readline';
-import {fileURLToPath} from 'node:url';
-import {db} from './cluster.ts';
-import {LockLost} from './conuredb.ts';
+import {Client, LockLost} from './conuredb.ts';
 
-export {LockLost};
-export {Lock, locked} from './former_names.ts';
+const db = new Client();
 
 /** The protected resource. It stores the highest token with its data, and rejects lower ones atomically. */
 async function append(key: string, line: string, fence: number): Promise<void> {
@@ -17,12 +14,10 @@ async function append(key: string, line: string, fence: number): Promise<void> {
   });
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  await db.lock(process.argv[2], async (lock) => {
-    console.log(String(lock.fence));
-    for await (const line of createInterface({input: process.stdin})) {
-      lock.check();
-      await append(process.argv[3], line, lock.fence);
-    }
-  });
-}
+await db.lock(process.argv[2], async (lock) => {
+  console.log(String(lock.fence));
+  for await (const line of createInterface({input: process.stdin})) {
+    lock.check();
+    await append(process.argv[3], line, lock.fence);
+  }
+});

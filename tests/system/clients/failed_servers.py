@@ -30,7 +30,8 @@ from support.lib.timing import PATIENCE_S, exceeds, wait_for
 
 BUILD = os.path.abspath(sys.argv[1])
 SHELL = f"{BUILD}/conure-repl"
-EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/examples/cached_config.py"
+DEPLOY = pathlib.Path(__file__).resolve().parents[3] / "deploy"
+EXAMPLE, CLIENTS = DEPLOY / "docs/examples/cached_config.py", str(DEPLOY / "clients")
 COMMAND_S, WATCH_S = 0.5, 5
 LOOKUP_S = 3.5  # longer than a quarter of a lock's time to live, and than conure-launch waits for a response
 
@@ -167,7 +168,7 @@ class Waiting(Case):
                        self.folder / "out/key"),
             self.start("env", [old, node], "env", "app/", "--watch", "--", "sh", "-c", "echo $KEY; exec sleep 1000"),
             self.enterContext(Process("cached_config.py", sys.executable, "-B", EXAMPLE, "app/",
-                                      environment={"CONURE_SERVERS": urls(servers)}))]
+                                      environment={"CONURE_SERVERS": urls(servers), "PYTHONPATH": CLIENTS}))]
 
         def shows(client, value):
             client.wait_until(value, lambda: value in client.output())

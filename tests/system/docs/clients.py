@@ -27,10 +27,9 @@ from support.lib.relay import Relay
 from support.lib.timing import PATIENCE_S, wait_for
 from etcd_compat.programs import install
 from etcd_compat.programs.harness import equal
+from system.libraries import languages
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-
-EXAMPLES, OPENAPI = ROOT / "deploy/docs/examples", ROOT / "httpd/api/openapi.json"
+OPENAPI = pathlib.Path(__file__).resolve().parents[3] / "httpd/api/openapi.json"
 
 
 class Program:
@@ -278,7 +277,7 @@ def streamed_fetch(world):
     equal(world.ask("GET", "/kv/streamed").text, "from node")
 
 
-def run(build, folder, command, *more):
+def run(build, command, *more):
     with Cluster(build, "--history=256KiB") as cluster:
         for test in (cached_config, failed_machine, compare_and_swap, lost_response, lock, lost_lock, unknown_ca,
                      *more):
@@ -288,30 +287,17 @@ def run(build, folder, command, *more):
 
 
 def python(build, folder):
-    run(build, folder, lambda name: [sys.executable, "-B", EXAMPLES / f"{name}.py"])
-
-
-def install_from_npm(build, *packages):
-    """Returns the folder node_modules."""
-    install.provide(build, [install.conda("nodejs=26", "node")])  # Debian 12 has version 18
-    if subprocess.run(["node", "-e", "process.exit(+!process.features.typescript)"]).returncode:
-        install.skip("Node.js is older than version 22.18")
-    install.provide(build, [install.npm(*packages)])
-    return pathlib.Path(os.environ["NODE_PATH"])
+    run(build, languages.python(folder))
 
 
 def typescript(build, folder):
-    """Only the type check needs packages."""
-    modules = install_from_npm(build, "typescript@7.1.2", "@types/node@26.6.13")
-    subprocess.run([modules / ".bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--allowImportingTsExtensions",
-                    "--target", "es2022", "--module", "preserve", "--typeRoots", modules / "@types",
-                    "--types", "node", *EXAMPLES.glob("*.ts")], check=True)
-    run(build, folder, lambda name: ["node", EXAMPLES / f"{name}.ts"], streamed_fetch)
+    run(build, languages.typescript(folder), streamed_fetch)
 
 
 def openapi(build, folder):
     """The strict rules are the default ones, with warnings as errors."""
-    redocly = install_from_npm(build, "@redocly/cli@2.101.1") / ".bin/redocly"
+    install.provide(build, [install.npm("@redocly/cli@2.101.1")])
+    redocly = f"{os.environ['NODE_PATH']}/.bin/redocly"
     subprocess.run([redocly, "lint", "--extends=recommended-strict", OPENAPI], cwd=folder, check=True,
                    env=os.environ | {"REDOCLY_TELEMETRY": "off", "REDOCLY_SUPPRESS_UPDATE_NOTICE": "true"})
 

@@ -40,7 +40,8 @@ class Terminal:
 def start_as_in_readme(host, build):
     """The home folder stands for the clone, after deploy/run.sh has built the programs."""
     clone = host.disk / "root"
-    shutil.copytree("deploy/docs/examples", clone / "deploy/docs/examples")
+    for folder in "deploy/docs/examples", "deploy/clients":
+        shutil.copytree(folder, clone / folder)
     (clone / "build").mkdir()
     for program in filter(pathlib.Path.is_file, build.glob("conure-*")):
         shutil.copy(program, clone / "build")

@@ -114,8 +114,8 @@ class Secure(Case):
         if LANGUAGE == "python":
             name, start = "program.py", f"import conuredb\ndb, key = conuredb.Client(), {self.key!r}\n"
         else:
-            name, start = "program.js", ("import assert from 'node:assert/strict';\n"
-                                         "import * as conuredb from './conuredb.js';\n"
+            name, start = "program.ts", ("import assert from 'node:assert/strict';\n"
+                                         "import * as conuredb from './conuredb.ts';\n"
                                          f"const db = new conuredb.Client(), key = {self.key!r};\n")
         pathlib.Path(FOLDER.name, name).write_text(f"{first}\n{start}{textwrap.dedent(text)}")
         settings = {"CONURE_SERVERS": self.node.url, "CONURE_TOKEN": self.token, "CONURE_CACERT": PKI.ca}

@@ -110,35 +110,12 @@ class Python(Secure):
             except KeyError:
                 pass""")
 
-    def test_names_of_release_0_7(self):
-        urls = f"{self.node.url},{self.enterContext(Relay(self.node.url)).url}"
-        output = self.run_python("""
-            import requests, cached_config, cluster, compare_and_swap, lock
-            held = lock.acquire("/locks/" + key)
-            again = lock.Lock(held.fence, held.lease)
-            print(again.renew(), again.check(), again.valid_until > time.monotonic(), lock.TTL_S)
-            cluster.call("DELETE", "/locks/" + key, params={"lease": held.lease})
-            with lock.locked(key) as second:
-                print(second.renew(), held.renew())
-            cluster.call("PUT", "/kv/" + key, data="1")
-            response = cluster.call("GET", "/watch", params={"prefix": key, "initial": True}, stream=True)
-            print(next(cached_config.events(response))["event"], cached_config.load(key)[0] == {key: "1"})
-            for refused in (lambda: compare_and_swap.update("other", lambda _: b""), lambda: lock.acquire("/locks/a"),
-                            lambda: next(cached_config.follow("other")), lambda: lock.locked("other").__enter__()):
-                try:
-                    refused()
-                except requests.HTTPError as error:
-                    assert isinstance(error, conuredb.Error) and error.response.status_code == error.status == 403
-                else:
-                    sys.exit("no error")
-            cluster.use_next_server()
-            print(cluster.call("GET", "/kv/" + key).url.startswith(cluster.SERVERS[1]))
-            cluster.SERVERS, lock.TTL_S = cluster.SERVERS[:1], 77
-            with lock.locked(key):
-                response = cluster.call("GET", "/locks/" + key)
-            print(response.url.startswith(cluster.SERVERS[0]), response.json()["owner"]["ttl_s"])""",
-                                 CONURE_SERVERS=urls)
-        self.assertEqual(output, "True None True 30\nTrue False\nreset True\nTrue\nTrue 77\n")
+    def test_request_to_the_next_server(self):
+        relay = self.enterContext(Relay(self.node.url))
+        self.assertEqual(self.run_python("""
+            db.use_next_server()
+            print(db.request("GET", "/whoami").url)""", CONURE_SERVERS=f"{self.node.url},{relay.url}"),
+                         f"{relay.url}/whoami\n")
 
 
 @only_in("typescript")
@@ -240,20 +217,11 @@ class JavaScript(Secure):
             db.close();""", CONURE_SERVERS=f"{refusing},{replaced}", REPLACED=replaced, NODE=self.node.url,
                                       CONURE_CACERT="", NODE_EXTRA_CA_CERTS=PKI.ca, NODE_NO_WARNINGS="1"), "")
 
-    def test_names_of_release_0_7(self):
+    def test_streamed_request_to_the_next_server(self):
         self.program("""
-            import {call, failure, ignoreUnavailable, Unavailable, useNextServer} from './cluster.js';
-            import {Lock, locked} from './lock.js';
-            const held = new Lock(JSON.parse((await call('POST', `/locks/${key}`, {query: {ttl: '30s'}})).text));
-            assert(await held.renew());
-            held.check();
-            await call('DELETE', `/locks/${key}`, {query: {lease: String(held.lease)}});
-            assert(await locked(key, async (lock) => await lock.renew() && !await held.renew()));
-            assert.match(failure(await call('GET', '/kv/other')).message, /^403: /);
-            ignoreUnavailable(new Unavailable(''));
-            assert.throws(() => ignoreUnavailable(new Error()));
-            useNextServer();
-            const {response} = await call('GET', '/watch', {query: {prefix: key, initial: 'true'}, stream: true});
+            db.useNextServer();
+            const query = {prefix: key, initial: 'true'};
+            const {response} = await db.request('GET', '/watch', {query, stream: true});
             assert(response.ok && response.url.startsWith(process.env.CONURE_SERVERS.split(',')[1]));
             assert.match(response.headers.get('Content-Type'), /event-stream/);
             for await (const bytes of response.body) if (Buffer.from(bytes).includes('synced')) break;""",

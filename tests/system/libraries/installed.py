@@ -24,6 +24,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 MANUAL = (ROOT / "deploy/docs/clients.md").read_text()
 BUILD, LANGUAGE = os.path.abspath(sys.argv[1]), sys.argv[2]
 SOURCE = "conuredb/deploy/clients"  # in the home folder
+COPY = "cp deploy/clients/conuredb.* ~/conuredb-tutorial && "  # the step of the tutorial that a package replaces
 SERVERS = "https://10.0.0.1:8081", "https://10.0.0.2:8081"
 
 
@@ -48,7 +49,7 @@ def tutorial(home):
                  f"HOME={home}", f"PATH={home}/venv/bin:{BUILD}:{os.environ['PATH']}"]
     terminal = first_hour.Terminal(types.SimpleNamespace(disk=pathlib.Path(home), enter=["env", *variables]))
     for prompt, command, lines in examples.split(ROOT / first_hour.TUTORIAL):
-        steps = [(command, lines)] if prompt else []
+        steps = [(command.removeprefix(COPY), lines)] if prompt else []
         if prompt and command.startswith("TOKEN="):
             steps.append(("cp lab/admin/ca.pem . && TOKEN=$TOKEN env -u CONURE_CACERT python3 connect.py", ["yes"]))
         for step, expected in steps:
@@ -63,7 +64,7 @@ def follow_tutorial(home, name, text):
     folder = home / "deploy/docs/examples"
     for number, server in enumerate(SERVERS):
         text = text.replace(server, f"https://127.0.0.1:{8181 + number}")
-    shutil.copytree(home / "conuredb/deploy/docs/examples", folder, ignore=shutil.ignore_patterns("conuredb.*"))
+    shutil.copytree(home / "conuredb/deploy/docs/examples", folder)
     for path in folder.glob("*.ts"):
         path.write_text(path.read_text().replace("'./conuredb.ts'", "'conuredb'"))
     (folder / name).write_text(text)

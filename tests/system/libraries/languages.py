@@ -10,25 +10,19 @@ import sys
 import tempfile
 import threading
 
+from etcd_compat.programs import install
 from support.lib.timing import PATIENCE_S
 
 HERE = pathlib.Path(__file__).resolve().parent
-EXAMPLES = HERE.parents[2] / "deploy/docs/examples"
-TSC = "tsc --strict --skipLibCheck --target es2022 --module es2022 --moduleResolution node --typeRoots none".split()
-NODE_TYPES = "declare module 'node:*';\ndeclare const process: any;\n"  # only Debian's Node.js includes the real ones
+DEPLOY = HERE.parents[2] / "deploy"
 WITHOUT_CAS = {name: value for name, value in os.environ.items()  # these take precedence over CONURE_CACERT
                if name not in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")}
-RELEASES = {"0.8": "d56d350e", "0.9": "46ebca4b"}
-RELEASE = os.environ.get("CONURE_CLIENT")  # whose client file to use instead of today's, without examples or a driver
 TRANSPORT = os.environ.get("CONURE_TRANSPORT")  # "fetch" or "http"; without it, only a case with a CA uses node:http
 
 
-def sources(folder, suffix):
-    if not RELEASE:
-        return [*EXAMPLES.glob(f"*.{suffix}"), HERE / f"driver.{suffix}"]
-    path = pathlib.Path(tempfile.mkdtemp(dir=folder), f"conuredb.{suffix}")
-    path.write_bytes(subprocess.check_output(["git", "-C", EXAMPLES, "show", f"{RELEASES[RELEASE]}:./{path.name}"]))
-    return [path]
+def copy_sources(folder, suffix):
+    for path in *DEPLOY.glob(f"docs/examples/*{suffix}"), DEPLOY / f"clients/conuredb{suffix}", HERE / f"driver{suffix}":
+        shutil.copy(path, folder)
 
 
 def with_transport(options, environment, ca):
@@ -43,21 +37,22 @@ def with_transport(options, environment, ca):
 
 def python(folder):
     """Returns a function that gives the command for the name of a program."""
-    for path in sources(folder, "py"):
-        shutil.copy(path, folder)
+    copy_sources(folder, ".py")
     return lambda name: [sys.executable, "-B", f"{folder}/{name}.py"]
 
 
 def typescript(folder):
-    """Also checks the types. Debian's compiler and Node.js are too old for imports that end in .ts."""
-    folder = pathlib.Path(folder)
-    for path in sources(folder, "ts"):
-        (folder / path.name).write_text(path.read_text().replace(".ts';", ".js';"))
-    (folder / "node.d.ts").write_text(NODE_TYPES)
-    (folder / "package.json").write_text('{"type": "module"}')
-    subprocess.run([*TSC, *folder.glob("*.ts")], cwd=folder, check=True)
-    is_old = subprocess.check_output(["node", "--version"]).startswith(b"v18.")  # that of Debian 12
-    return lambda name: ["node", *["--experimental-global-webcrypto"] * is_old, f"{folder}/{name}.js"]
+    if not shutil.which("node") or int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 26:
+        install.skip("the PATH has no Node.js 26")
+    copy_sources(folder, ".ts")
+    return lambda name: ["node", f"{folder}/{name}.ts"]
+
+
+def tsc(build):
+    """Installs the compiler. Returns the command that checks the types of files, with the compiler's defaults."""
+    install.provide(build, [install.npm("typescript@7.1.2", "@types/node@26.6.13")])
+    modules = pathlib.Path(os.environ.pop("NODE_PATH"))
+    return [modules / ".bin/tsc", "--noEmit", "--allowImportingTsExtensions", "--typeRoots", modules / "@types"]
 
 
 LANGUAGES = {"python": python, "typescript": typescript}

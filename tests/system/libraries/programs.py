@@ -1,9 +1,7 @@
 #!/usr/bin/python3
 """The clients as programs use them: with subclasses, type checkers, process pools, proxies and mocks.
 
-usage: [CONURE_CLIENT=0.8|0.9] programs.py BUILD python|typescript [CLASS[.TEST]]
-
-Each case names the releases with which its program has worked. CONURE_CLIENT runs those cases with that client.
+usage: programs.py BUILD python|typescript [CLASS[.TEST]]
 """
 import contextlib
 import pathlib
@@ -14,14 +12,10 @@ import textwrap
 from support.lib.node import Node
 from support.lib.ports import free_ports
 from system.libraries.cases import BUILD, FOLDER, PKI, Secure, main, only_in
-from system.libraries.languages import RELEASE, TSC
+from system.libraries.languages import tsc
 from system.libraries.tunnel import Tunnel
 
 BLOCKED_PORTS = 10080, 6000, 6566, 6679  # by the Fetch Standard
-
-
-def worked_in(*releases):
-    return lambda test: test if not RELEASE or RELEASE in releases else None
 
 
 class Program(Secure):
@@ -43,7 +37,6 @@ class Python(Program):
     def mypy(self, text):
         self.check_types("typed.py", text, "mypy", "--strict", "--follow-imports=silent", "--ignore-missing-imports")
 
-    @worked_in("0.8")
     def test_subclass_with_the_first_signatures(self):
         self.assertEqual(self.run_python("""
             class Audited(conuredb.Client):
@@ -66,7 +59,6 @@ class Python(Program):
                 db.update(key, lambda _: None)
             db.close()"""), "put a\nput b\nput c\ndelete\n")
 
-    @worked_in("0.9")
     def test_subclass_gets_the_deadline_of_update(self):
         self.run_python("""
             class Checked(conuredb.Client):
@@ -76,7 +68,6 @@ class Python(Program):
             for of_client, of_call, limit in (50, None, 50), (None, 40, 40), (50, float("inf"), float("inf")):
                 Checked(deadline=of_client).update(key, lambda _: "1", deadline=of_call)""")
 
-    @worked_in("0.8", "0.9")
     def test_mock_of_request(self):
         self.run_python("""
             import requests, unittest.mock
@@ -86,7 +77,6 @@ class Python(Program):
                 assert db.put(key, "1") == 7 and request.call_args.args == ("PUT", "/kv")
             assert db.get(key) is None""")
 
-    @worked_in("0.8")
     def test_types_of_reassigned_results(self):
         self.mypy("""
             import itertools
@@ -99,7 +89,6 @@ class Python(Program):
                 rows = [row for row in rows if row.value] + db.scan("orders/")
                 return rows""")
 
-    @worked_in("0.9")
     def test_types_of_pages_and_watches(self):
         self.mypy("""
             import conuredb
@@ -111,7 +100,6 @@ class Python(Program):
                 print(page.revison)  # type: ignore  # strict mode reports this comment if the typo is accepted
                 return page, page.revision + 1, page.more""")
 
-    @worked_in("0.8")
     def test_all_threads_can_be_joined(self):
         self.run_python("""
             cache = db.cache(key, lambda _: threading.current_thread())  # as each call of logging does
@@ -120,7 +108,6 @@ class Python(Program):
                 if thread is not threading.current_thread():
                     thread.join()""")
 
-    @worked_in("0.8")
     def test_pool_beside_a_cache(self):
         """Each worker outlives the time in which it would have started the cache."""
         self.assertEqual(self.run_python("""
@@ -137,7 +124,6 @@ class Python(Program):
                 until(lambda: seen)
                 pool.map(threads, range(4), 1)"""), "changed\n")
 
-    @worked_in("0.9")
     def test_worker_of_a_pool_follows_a_cache_that_it_reads(self):
         self.assertEqual(self.run_python("""
             import multiprocessing
@@ -154,7 +140,6 @@ class Python(Program):
                     db.put(key, str(delay))
                     print(pool.apply(follow, [str(delay)]), flush=True)"""), "0!\n0.3!\n")
 
-    @worked_in("0.9")
     def test_worker_of_a_server_that_multiprocessing_has_started(self):
         self.run_python("""
             import multiprocessing
@@ -171,7 +156,6 @@ class Python(Program):
             server.join()
             assert server.exitcode == 0""")
 
-    @worked_in("0.8")
     def test_on_change_starts_a_process(self):
         for start in "fork.Process(target=work).start()", "os.fork() or work()":
             self.assertEqual(self.run_python(f"""
@@ -190,7 +174,6 @@ class Python(Program):
                 os.wait()
                 os._exit(0)"""), "worked\n")
 
-    @worked_in()
     def test_process_that_on_change_has_started_reads_the_cache(self):
         for start in "fork.Process(target=work, args=[cache]).start()", "os.fork() or work(cache)":
             self.assertEqual(self.run_python(f"""
@@ -212,7 +195,6 @@ class Python(Program):
                 has_started.wait()
                 os._exit(os.wait()[1] != 0)"""), "")
 
-    @worked_in("0.8")
     def test_thread_of_on_change_starts_a_process_that_reads_the_cache(self):
         self.assertEqual(self.run_python("""
             import contextlib, multiprocessing
@@ -230,7 +212,6 @@ class Python(Program):
             db.cache(key, on_change)
             has_ended.wait()"""), "changed\n")
 
-    @worked_in("0.8", "0.9")
     def test_spawned_worker_with_a_cache_of_its_own(self):
         """The worker imports the program before multiprocessing has set parent_process."""
         self.run_python("""
@@ -247,7 +228,6 @@ class Python(Program):
                 worker.join()
                 sys.exit(worker.exitcode)""")
 
-    @worked_in("0.9")
     def test_worker_of_gevent(self):
         """gunicorn patches each worker after the fork, unless the program has done so before its imports."""
         patch = "from gevent import monkey; monkey.patch_all(ssl=False)"
@@ -267,7 +247,6 @@ class Python(Program):
                     os._exit(0)
                 os._exit(os.wait()[1] != 0)""", first=before, CONURE_SERVERS=node.url, CONURE_TOKEN=""), "")
 
-    @worked_in("0.8", "0.9")
     def test_proxy(self):
         proxy = self.enterContext(Tunnel(self.node.url))
         self.run_python("""
@@ -283,9 +262,8 @@ class TypeScript(Program):
         return super().program(text, **{"NODE_EXTRA_CA_CERTS": PKI.ca} | environment)
 
     def tsc(self, text):
-        self.check_types("typed.ts", text, *TSC, "--noEmit", "node.d.ts")
+        self.check_types("typed.ts", text, *tsc(BUILD), "--types", "node")
 
-    @worked_in("0.8")
     def test_override_of_request_gets_every_request(self):
         output = self.program("""
             const seen = new Set();
@@ -309,7 +287,6 @@ class TypeScript(Program):
             console.log([...seen].filter((each) => each !== 'POST /leases').join());""")
         self.assertEqual(output, "GET /watch,PUT /kv,GET /kv,POST /locks,DELETE /kv,DELETE /locks,POST /txn\n")
 
-    @worked_in("0.8")
     def test_mock_of_request(self):
         self.program("""
             const text = '{"key":"a","value":"1","revision":7}\\n{"count":1}';
@@ -318,7 +295,6 @@ class TypeScript(Program):
             assert.deepEqual([await db.put('a', '1'), await db.get('a')], [7, {key: 'a', value: '1', revision: 7}]);
             """, CONURE_SERVERS=self.nowhere)
 
-    @worked_in("0.8")
     def test_overrides_of_put_and_watch(self):
         self.assertEqual(self.program("""
             class Audited extends conuredb.Client {
@@ -338,7 +314,6 @@ class TypeScript(Program):
             assert.equal((await audited.cache(key)).get('extra'), 'yes');
             audited.close();"""), "a\nb\n")
 
-    @worked_in("0.8")
     def test_one_object_of_options_for_all_calls(self):
         self.program("""
             for (const options of [{timeoutMs: 5000}, {timeoutMs: 5000, ttlMs: 60_000}, {ttlMs: 60_000}, {waitMs: 1},
@@ -351,11 +326,10 @@ class TypeScript(Program):
               await db.delete(key, options);
             }""")
 
-    @worked_in("0.8")
     def test_types_of_reassigned_results_mocks_and_subclasses(self):
         self.tsc("""
-            import {Client} from './conuredb.js';
-            import type {ClientOptions, Data, Entry, PutOptions, RequestOptions} from './conuredb.js';
+            import {Client} from './conuredb.ts';
+            import type {ClientOptions, Data, Entry, PutOptions, RequestOptions} from './conuredb.ts';
 
             export async function report(db: Client): Promise<Entry[]> {
               let rows = await db.scan('shop/');
@@ -382,10 +356,9 @@ class TypeScript(Program):
               }
             }""")
 
-    @worked_in("0.9")
     def test_types_of_pages(self):
         self.tsc("""
-            import {type Client, type Page} from './conuredb.js';
+            import {type Client, type Page} from './conuredb.ts';
 
             export async function report(db: Client): Promise<[number, boolean]> {
               let page: Page = await db.scan('shop/', {limit: 2});
@@ -395,17 +368,15 @@ class TypeScript(Program):
               return [page.revision + 1, page.more];
             }""")
 
-    @worked_in()
     def test_types_of_todays_options(self):
         self.tsc("""
-            import {Client} from './conuredb.js';
+            import {Client} from './conuredb.ts';
 
             export const closed: Promise<void> = new Client({fetch, token: () => 'secret'}).close();
             export const mocked = new Client({fetch: async () => new Response('')});
             // @ts-expect-error: the client does not wait for a token
             export const wrong = new Client({token: async () => 'secret'});""")
 
-    @worked_in("0.8")
     def test_replaced_fetch_with_any_name_wins_over_the_ca_of_the_environment(self):
         """undici refuses a request in which both the client and fetch have set Content-Length."""
         self.program("""
@@ -420,7 +391,6 @@ class TypeScript(Program):
             assert.equal(await db.get('mocked'), undefined);""", CONURE_SERVERS=self.nowhere, NODE_EXTRA_CA_CERTS="",
                      NODE=self.server(lambda _: (200, {"X-Conure-Revision": 7})).url)
 
-    @worked_in("0.9")
     def test_wrapper_of_fetch_that_lacks_the_ca_of_the_environment(self):
         self.program("""
             const real = fetch;
@@ -428,7 +398,6 @@ class TypeScript(Program):
             await Promise.all([db.put(key, '1'), db.put(key, '1')]);
             assert.equal((await db.get(key)).value, '1');""", NODE_EXTRA_CA_CERTS="")
 
-    @worked_in("0.8")
     def test_one_bad_node_does_not_end_the_use_of_a_replaced_fetch(self):
         """The first node has no TLS. Only the replacement knows the address of the second."""
         self.program("""
@@ -438,7 +407,6 @@ class TypeScript(Program):
                      CONURE_SERVERS=f"{self.server(lambda _: None).url.replace('http', 'https')},{self.nowhere}",
                      NOWHERE=self.nowhere, NODE=self.server(lambda _: (200, {"X-Conure-Revision": 7})).url)
 
-    @worked_in("0.9")
     def test_ca_of_the_global_agent(self):
         self.program("""
             import {readFileSync} from 'node:fs';
@@ -446,7 +414,6 @@ class TypeScript(Program):
             https.globalAgent.options.ca = readFileSync(process.env.CA);
             await new conuredb.Client().put(key, '1');""", NODE_EXTRA_CA_CERTS="", CONURE_CACERT="", CA=PKI.ca)
 
-    @worked_in("0.8", "0.9")
     def test_invalid_request_is_no_outage(self):
         self.program("""
             for (const token of ['two\\nlines', 'cut…']) {
@@ -456,14 +423,12 @@ class TypeScript(Program):
               await assert.rejects(db.request('GET', '/status', {headers}), TypeError);
             }""")
 
-    @worked_in("0.9")
     def test_own_tls_settings_win_over_a_replaced_fetch(self):
         self.program("""
             import {readFileSync} from 'node:fs';
             globalThis.fetch = () => process.exit(1);
             await new conuredb.Client({ca: readFileSync(process.env.CONURE_CACERT)}).put(key, '1');""")
 
-    @worked_in()
     def test_option_fetch_always_wins(self):
         self.program("""
             import {readFileSync} from 'node:fs';
@@ -480,7 +445,6 @@ class TypeScript(Program):
             new conuredb.Client({fetch: mock});""", NODE_EXTRA_CA_CERTS="")
         self.assertIsNone(self.db.get(self.key))
 
-    @worked_in("0.8", "0.9")
     def test_global_proxy(self):
         """Node.js 26 ignores the dispatcher of Debian's undici, but can set a proxy itself. runtimes.py tries more."""
         proxy = self.enterContext(Tunnel(self.node.url))
@@ -495,9 +459,8 @@ class TypeScript(Program):
             }
             await db.lock(key, () => db.put(key, '1'));
             assert.equal((await db.cache(key)).get(key), '1');
-            db.close();""", CONURE_SERVERS=self.nowhere, PROXY=f"http://{proxy.address}", NODE_PATH="/usr/share/nodejs")
+            db.close();""", CONURE_SERVERS=self.nowhere, PROXY=f"http://{proxy.address}", no_proxy="")
 
-    @worked_in("0.9")
     def test_urls_that_fetch_refuses_or_changes(self):
         def is_free(port):
             with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):

@@ -1,4 +1,4 @@
-"""A WSGI application that uses the client as the manual advises. shop.js is its twin.
+"""A WSGI application that uses the client as the manual advises. shop.ts is its twin.
 
 Each response has the state of its worker. /state neither uses the client nor reads the cache.
 """

@@ -2,7 +2,7 @@
 import assert from 'node:assert';
 import {createServer} from 'node:http';
 import {Socket} from 'node:net';
-import {Client, Unavailable} from './conuredb.js';
+import {Client, Unavailable} from './conuredb.ts';
 
 const state = {discount: null, error: false, connects: 0, pid: process.pid};
 
