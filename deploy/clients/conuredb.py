@@ -48,6 +48,7 @@ _DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honou
 _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
 _BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
+_LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1])(:\d+)?(/|$)", re.ASCII | re.IGNORECASE)
 _CLOSED = "the client is closed"
 _MAIN_THREAD = threading.main_thread().ident
 _UNSET: Any = object()
@@ -425,12 +426,18 @@ if hasattr(os, "register_at_fork"):
 
 # ---- the client ----
 
-def _server_urls(servers: str | Iterable[str] | None) -> list[str]:
+def _url_of_shell(name: str, has_token: bool) -> str:
+    """The shell also takes host:port and :port. A token then leaves the machine only with TLS."""
+    address = re.sub("^:", "localhost:", name.strip())
+    scheme = "https" if has_token and not _LOOPBACK.match(address) else "http"
+    return address if "://" in address else f"{scheme}://{address}"
+
+
+def _server_urls(servers: str | Iterable[str] | None, has_token: bool) -> list[str]:
     if servers is None:
         servers = os.environ.get("CONURE_SERVERS")
-    if servers is None:  # the shell also takes host:port and :port
-        names = [name.strip() for name in (os.environ.get("CONURE_SERVER") or ":8081").split(",")]
-        servers = [name if "://" in name else "http://" + re.sub("^:", "localhost:", name) for name in names]
+    if servers is None:
+        servers = [_url_of_shell(name, has_token) for name in (os.environ.get("CONURE_SERVER") or ":8081").split(",")]
     urls = [url.strip().rstrip("/") for url in (servers.split(",") if isinstance(servers, str) else servers)]
     if not urls or not all(re.match(r"https?://[^/\s]", url) for url in urls):
         raise ValueError(f"each server must be a URL such as https://10.0.0.1:8081, but they are {urls}")
@@ -443,7 +450,8 @@ class Client(contextlib.AbstractContextManager["Client"]):
     def __init__(self, servers: str | Iterable[str] | None = None, *, token: str | Callable[[], str] | None = None,
                  ca: str | None = None, cert: tuple[str, str] | None = None, timeout: float = 3, retry_for: float = 120,
                  deadline: float | None = None, max_connections: int = 128, max_waiting: int = 10_000) -> None:
-        urls = _server_urls(servers)
+        token = os.environ.get("CONURE_TOKEN", "") if token is None else token
+        urls = _server_urls(servers, bool(token))
         if retry_for > 300:
             raise ValueError("retry_for must be at most 300 s, because an idempotency key is forgotten later")
         if min(max_connections, max_waiting) < 1:
@@ -451,7 +459,6 @@ class Client(contextlib.AbstractContextManager["Client"]):
         if not (ca or os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")):
             ca = os.environ.get("CONURE_CACERT")
         self._servers = urls
-        token = os.environ.get("CONURE_TOKEN", "") if token is None else token
         self._read_token: Callable[[], str] | None = token if callable(token) else None
         self._token = "" if callable(token) else token.strip()
         self._has_warned = False  # since the token was last read
@@ -484,10 +491,6 @@ class Client(contextlib.AbstractContextManager["Client"]):
 
     def _deadline(self, seconds: float | None) -> _Deadline:
         return _Deadline(self._default_deadline if seconds is None else seconds)
-
-    def _rest(self, limit: _Deadline) -> dict[str, Any]:
-        """The arguments that pass a deadline on. A subclass that uses no deadlines need not accept one."""
-        return {} if limit.end == self._default_deadline == math.inf else {"deadline": limit.left()}
 
     def _current_token(self) -> str:
         """A file can be empty or missing while it is being replaced, so the previous token stands in."""
@@ -566,9 +569,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
                 if value is not None and ttl is None and "lease" in old:
                     self._put_with_same_expiry(key, value, old["lease"], revision, limit)
                 elif value is not None:
-                    self.put(key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
+                    self.put(key, value, ttl=ttl, if_revision=revision, deadline=limit.left())
                 elif old:
-                    self.delete(key, if_revision=revision, **self._rest(limit))
+                    self.delete(key, if_revision=revision, deadline=limit.left())
                 return value
             except Conflict:
                 pause = min(2 * pause, 0.5)
@@ -582,14 +585,14 @@ class Client(contextlib.AbstractContextManager["Client"]):
 
     def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int, limit: _Deadline) -> None:
         try:
-            self.put(key, value, lease=lease, if_revision=revision, **self._rest(limit))
+            self.put(key, value, lease=lease, if_revision=revision, deadline=limit.left())
         except LockLost:  # or it is the private lease of a key with a TTL, which no write can name
             self._set_reported_loss(lease, False)  # the program has not seen this error
             response = self.request("GET", f"/leases/{lease}", deadline=limit.left())
             remaining = 0 if response.status_code == 404 else _checked(response).json()["remaining_s"]
             if remaining < 1:  # the shortest TTL, with which frequent updates would keep the key forever
                 raise Conflict("the key is about to expire") from None
-            self.put(key, value, ttl=remaining, if_revision=revision, **self._rest(limit))
+            self.put(key, value, ttl=remaining, if_revision=revision, deadline=limit.left())
 
     def _read(self, key: str | bytes, deadline: float | None, **params: Any) -> dict[str, Any]:
         """A range also shows the lease, and a 404 from a wrong URL does not look like a missing key."""
@@ -965,7 +968,7 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
             raise Error("a cache needs a thread: start uWSGI with --enable-threads")
         self._client, self._prefix, self._on_change, self._on_error = client, prefix, on_change, on_error
-        self._watch = client.watch(prefix, **{} if deadline is None else {"deadline": deadline})
+        self._watch = client.watch(prefix, deadline=deadline)
         self._values = {key: value for key, value in next(self._watch).items() if value is not None}
         self._follower = _PerProcess(_Follower)
         self._follower.get().is_used = True

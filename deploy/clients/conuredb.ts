@@ -1,29 +1,18 @@
-// A client for ConureDB. It needs only Node.js 20. deploy/docs/clients.md is its manual.
+// A client for ConureDB. It needs only Node.js 26. deploy/docs/clients.md is its manual.
 //
 // Keys and values are strings, stored as UTF-8. In any other, the bytes from 0x80 on appear as lone surrogates, so
 // they survive a round trip; toBytes converts them back. A revision or lease above 2^53 is a bigint.
 //
 // The source of this file is deploy/clients/conuredb.ts. SPDX-License-Identifier: MIT
 
-// @ts-ignore: these six also compile without @types/node
+/// <reference types="node" />
+/// <reference lib="esnext.disposable" preserve="true" />
 import {readFileSync} from 'node:fs';
-// @ts-ignore
 import * as http from 'node:http';
-// @ts-ignore
 import * as https from 'node:https';
-// @ts-ignore
 import {hostname} from 'node:os';
-// @ts-ignore
 import {Readable} from 'node:stream';
-// @ts-ignore
-import {urlToHttpOptions} from 'node:url';
-
-declare global {
-  interface SymbolConstructor {
-    readonly dispose: unique symbol;
-    readonly asyncDispose: unique symbol;
-  }
-}
+import {isUint8Array} from 'node:util/types'; // unlike instanceof, it also works with the globals of Jest
 
 // ---- types ----
 
@@ -50,31 +39,31 @@ export type TxnResult = {succeeded: boolean; revision: number; entries: (Entry |
 export type Result = {response: Response; text: string};
 
 /** `close` frees the connection. */
-export type Closable = {close(): void; [Symbol.dispose](): void};
+export type Closable = Disposable & {close(): void};
 /** During an outage, it has the last state. If it can no longer follow, each read throws. */
-export type Cache = {get(key: Data): string | undefined; snapshot(): Map<string, string>};
+export type Cache = Closable & {get(key: Data): string | undefined; snapshot(): Map<string, string>};
 export type Watch = AsyncGenerator<Changes, never> & Closable;
-/** The process may still be paused after `check`. Only the fencing token protects against that. */
-export type Lock = {readonly fence: number; readonly lease: number; check(): void};
-/** `renew` renews the lease now, and returns whether it still exists. */
-export type Renewable = {renew(options?: CallOptions): Promise<boolean>};
-export type Lease = Renewable & {
-  readonly id: number;
+type Renewable = {
+  /** The process may still be paused after this check. Only a fencing token protects against that. */
   check(): void;
+  /** Renews the lease now, and returns whether it still exists. */
+  renew(options?: CallOptions): Promise<boolean>;
+};
+export type Lock = Renewable & {readonly fence: number; readonly lease: number};
+export type Lease = Renewable & AsyncDisposable & {
+  readonly id: number;
   /** Waits until the lease is lost or closed. An outage alone is no loss. */
   wait(): Promise<void>;
   /** Revokes the lease, which deletes its keys. */
   close(): Promise<void>;
-  [Symbol.asyncDispose](): Promise<void>;
 };
 
-/** `ca`, `cert` and `key` are the contents of PEM files. `fetch` carries all requests, and replaces those three. */
+/** `ca`, `cert` and `key` are the contents of PEM files. `fetch` carries all requests, and replaces those three.
+ * The client calls a function for the token at each call, so that the token can be rotated. */
 export type ClientOptions = Optional<{
-  servers: string | string[]; token: string; ca: Data; cert: Data; key: Data; fetch: Fetch;
+  servers: string | string[]; token: string | (() => string); ca: Data; cert: Data; key: Data; fetch: Fetch;
   timeoutMs: number; retryForMs: number; deadlineMs: number; maxConnections: number; maxWaiting: number;
 }>;
-/** The client calls a function for the token at each call, so that the token can be rotated. */
-export type Settings = Omit<ClientOptions, 'token'> & Optional<{token: string | (() => string)}>;
 /** After `deadlineMs`, the call throws Unavailable. If `signal` is aborted, it throws the signal's reason. */
 export type CallOptions = Optional<{deadlineMs: number; signal: AbortSignal}>;
 /** With `stale`, any node responds from its own copy, also without a quorum. */
@@ -102,16 +91,16 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 const DEDUPLICATED = /^\/(kv|txn|leases|locks)\b/; // the routes that honour an idempotency key
 const RETRIED = [307, 408, 502, 503, 504];
 const REFUSALS = [401, 403, 422, 429, 507]; // they say nothing about an earlier attempt
-const BAD_TLS = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA|UnknownIssuer|certificate|WRONG_VERSION|wrong version|packet.length/i;
+const BAD_TLS = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA|certificate|WRONG_VERSION|wrong version|packet.length/i;
 const BAD_ARGUMENT = /^(UND_)?ERR_(OSSL_PEM|OSSL_X509|INVALID|NOT_SUPPORTED)/; // such as a wrong key or header
 // The Fetch Standard blocks these ports, rejects credentials, and removes the segments . and .. from a path.
 const BLOCKED_PORT = /^\w+:\/\/[^/]+:(1719|172[03]|2049|3659|4045|4190|506[01]|6000|6566|666[5-9]|6679|6697|10080)\//;
 const UNFETCHABLE = /^\w+:\/\/[^/]*@|^[^?]*\/(\.|%2e){1,2}(?![^/?])/i;
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1])(:\d+)?(\/|$)/i;
 const ESCAPED = /[\udc80-\udcff]/u;
 const ON_ATTEMPT = Symbol('onAttempt'); // an option that is internal, but passes through an override of `request`
 const CLOSED = 'the client is closed', TIMED_OUT = 'timed out';
-const runtime: Record<string | symbol, any> = globalThis;
-const importedFetch: Fetch | undefined = runtime['fetch'];
+const importedFetch = globalThis.fetch;
 
 // ---- errors ----
 
@@ -138,14 +127,11 @@ const isRefusal = (status: number): boolean => status >= 400 && status < 500 && 
 
 // ---- encodings ----
 
-/** Not instanceof, because Jest runs this file with other globals than those of Node.js. */
-const isBytes = (data: unknown): data is Uint8Array => Object.prototype.toString.call(data) === '[object Uint8Array]';
-const bufferOf = (bytes: Uint8Array) => runtime['Buffer'].from(bytes.buffer, bytes.byteOffset, bytes.length);
-const concat = (parts: Uint8Array[]): Uint8Array => runtime['Buffer'].concat(parts);
+const bufferOf = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 const encoder = new TextEncoder(), decoder = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
 
 export function toBytes(data: Data): Uint8Array {
-  if (isBytes(data)) return data;
+  if (isUint8Array(data)) return data;
   if (typeof data !== 'string') throw new TypeError(`expected a string or a Uint8Array, but got ${data}`);
   if (!ESCAPED.test(data)) return encoder.encode(data);
   const bytes = new Uint8Array(3 * data.length);
@@ -153,7 +139,7 @@ export function toBytes(data: Data): Uint8Array {
   for (const character of data) {
     const code = character.charCodeAt(0);
     if (code < 0x80 || (code >= 0xdc80 && code <= 0xdcff)) bytes[length++] = code & 0xff;
-    else length += encoder.encodeInto(character, bytes.subarray(length)).written ?? 0;
+    else length += encoder.encodeInto(character, bytes.subarray(length)).written;
   }
   return bytes.slice(0, length);
 }
@@ -170,7 +156,7 @@ function toText(bytes: Uint8Array): string {
 
 /** A key, prefix or parameter. A number, or an object with its own toString, stands for its text. */
 function nameOf(name: unknown): Data {
-  if (isBytes(name)) return name;
+  if (isUint8Array(name)) return name;
   if (name === undefined || name === null || /^\[object \w+]$/.test(String(name)) && typeof name === 'object') {
     throw new TypeError(`expected a string or a Uint8Array, but got ${name}`);
   }
@@ -178,27 +164,21 @@ function nameOf(name: unknown): Data {
 }
 
 function percentEncoded(name: unknown): string {
-  const latin1: string = bufferOf(toBytes(nameOf(name))).toString('latin1');
+  const latin1 = bufferOf(toBytes(nameOf(name))).toString('latin1');
   return latin1.replace(/[^\w-]/g, (character) => `%${character.charCodeAt(0).toString(16).padStart(2, '0')}`);
 }
 
-/** The leases of etcd's clients, and migrated revisions, can be too large for a number. */
+/** The leases of etcd's clients, and migrated revisions, can be too large for a number. A reviver is slow. */
 function parsed(json: string): Json {
-  const quoted = json.replace(/"(revision|lease|fence|id)":(\d{16,})/g, '"$1":{"big":"$2"}');
-  if (quoted === json) return JSON.parse(json);
-  return JSON.parse(quoted, (_, value) => {
-    if (typeof value?.big !== 'string') return value;
-    return Number.isSafeInteger(Number(value.big)) ? Number(value.big) : BigInt(value.big);
-  });
+  if (!/"(revision|lease|fence|id)":\d{16}/.test(json)) return JSON.parse(json);
+  return JSON.parse(json, (_, value, {source}) =>
+    typeof value === 'number' && value > Number.MAX_SAFE_INTEGER ? BigInt(source!) : value);
 }
 
-function stringified(fields: Json): string {
-  const json = JSON.stringify(fields, (_, value) => typeof value === 'bigint' ? {big: String(value)} : value);
-  return json.replace(/\{"big":"(\d+)"\}/g, '$1');
-}
-
+const stringified = (fields: Json): string =>
+  JSON.stringify(fields, (_, value) => typeof value === 'bigint' ? JSON.rawJSON(String(value)) : value);
 const textOf = (fields: Json, name: string): string =>
-  fields[name] ?? toText(runtime['Buffer'].from(fields[`${name}_base64`], 'base64'));
+  fields[name] ?? toText(Buffer.from(fields[`${name}_base64`], 'base64')); // fromBase64 is slower for small values
 const entryOf = (fields: Json): Entry =>
   ({key: textOf(fields, 'key'), value: textOf(fields, 'value'), revision: fields['revision']});
 const duration = (ms?: number): string | undefined => ms === undefined ? undefined : `${Math.ceil(ms)}ms`;
@@ -210,14 +190,14 @@ function encoded(fields: Json): Json {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => {
     if (name !== 'key' && name !== 'value') return [name, typeof value === 'object' ? encoded(value) : value];
     const isText = typeof value === 'string' && !/[\0\ud800-\udfff]/u.test(value);
-    return isText ? [name, value] : [`${name}_base64`, bufferOf(toBytes(value)).toString('base64')];
+    return isText ? [name, value] : [`${name}_base64`, toBytes(value).toBase64()];
   }));
 }
 
 /** The headers for `ifRevision` and `ifUnchanged`. */
 function condition(key: Data, options: DeleteOptions): Record<string, string> {
   let revision = options.ifRevision;
-  if (options && 'ifUnchanged' in options) {
+  if ('ifUnchanged' in options) {
     const entry = options.ifUnchanged ?? undefined;
     if (revision !== undefined) throw new TypeError('ifUnchanged cannot be combined with ifRevision');
     if (entry !== undefined && !(entry.revision && percentEncoded(entry.key) === percentEncoded(key))) {
@@ -236,7 +216,7 @@ class Lines {
   * of(chunk: Uint8Array): Generator<string> {
     let begin = 0;
     for (let end; (end = chunk.indexOf(10, begin)) >= 0; begin = end + 1) {
-      yield toText(concat([...this.#pieces.splice(0), chunk.subarray(begin, end)]));
+      yield toText(Buffer.concat([...this.#pieces.splice(0), chunk.subarray(begin, end)]));
     }
     this.#pieces.push(chunk.subarray(begin));
   }
@@ -259,43 +239,22 @@ async function* events(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Partia
 
 // ---- options ----
 
-/** What a program may write when it means an option, besides the same name with another case or unit. */
-const SYNONYMS: Record<string, RegExp> = {
-  servers: /^((base)?url|uri|host|endpoint|node|address(es)?)$/, token: /^(auth|password|(auth|access|api)token)$/,
-  ca: /^(ca(cert|file|path)|tls)$/, ttlMs: /^(expir(y|e|esin|ation)|[ep]x)$/, lease: /^leaseid$/,
-  ifRevision: /^(revision|ifmatch|[nx]x)$/, waitMs: /^timeout$/, at: /^revision$/, query: /^params$/,
-};
 const CALL = ['deadlineMs', 'signal'], CONDITION = ['ifRevision', 'ifUnchanged', ...CALL];
 const CLIENT = ['servers', 'token', 'ca', 'cert', 'key', 'fetch', 'timeoutMs', 'retryForMs', 'deadlineMs',
                 'maxConnections', 'maxWaiting'];
-const SHARED = [...CLIENT, 'ttlMs', 'waitMs', 'owner']; // a program may keep these in one object for all its calls
-const plainName = (name: string): string => name.toLowerCase().replace(/_/g, '');
-const stemOf = (name: string): string => plainName(name).replace(/(ms|secs?|seconds|s)$/, '');
 
-/** JavaScript does not check names, so `{ttl: 60}` would make a permanent key. Options may still be part of a larger
- * object, as TypeScript allows: another name is an error only if no name is known, or it resembles a missing one. */
-function checkOptions(options: Json, ...known: string[]): void {
-  if (options && (typeof options !== 'object' || Array.isArray(options))) {
+/** JavaScript does not check names, so `{ttl: 60}` would make a permanent key. */
+function checkOptions(options: object, ...known: string[]): void {
+  if (!options || typeof options !== 'object' || Array.isArray(options)) {
     throw new TypeError(`expected an object with the options ${known.join(', ')}, but got ${options}`);
   }
-  const names = Object.keys(options);
-  const others = names.filter((name) => !known.includes(name) && !SHARED.includes(name));
-  for (const other of others.filter((name) => options[name] !== undefined)) {
-    const resembles = (name: string) => stemOf(name) === stemOf(other) ||
-      [plainName(other), stemOf(other)].some((form) => SYNONYMS[name]?.test(form));
-    const meant = known.find((name) => options[name] === undefined && resembles(name));
-    if (meant || others.length === names.length) {
-      throw new TypeError(`unknown option ${other}: use ${meant ?? `one of ${known.join(', ')}`}`);
-    }
-  }
+  const unknown = Object.keys(options).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new TypeError(`unknown option ${unknown}: use one of ${known.join(', ')}`);
 }
 
-/** In keys.map(db.get, db), an index and the array follow the key. */
-const isMapped = (all: IArguments): boolean => Array.isArray(all[2]);
+const variable = (name: string): string | undefined => process.env[name];
 
-const variable = (name: string): string | undefined => runtime['process'].env[name];
-
-function tlsSettings({ca, cert, key, fetch}: Settings, servers: string[]): Json {
+function tlsSettings({ca, cert, key, fetch}: ClientOptions, servers: string[]): Json {
   const file = variable('CONURE_CACERT'), hasTls = !fetch && servers.some((url) => url.startsWith('https'));
   if (!ca && !variable('NODE_EXTRA_CA_CERTS') && file && hasTls) ca = readFileSync(file);
   if (ca && !toText(toBytes(ca)).includes('-----BEGIN')) throw new TypeError('ca must be the content of a PEM file');
@@ -303,12 +262,17 @@ function tlsSettings({ca, cert, key, fetch}: Settings, servers: string[]): Json 
   return Object.fromEntries(files.map(([name, pem]) => [name, toText(toBytes(pem))]));
 }
 
-function serverUrls(servers: unknown): string[] {
-  const ofShell = (variable('CONURE_SERVER') || ':8081').split(',').map((name) => // it also takes host:port and :port
-    name.includes('://') ? name : `http://${name.trim().replace(/^:/, 'localhost:')}`);
+/** The shell also takes host:port and :port. A token then leaves the machine only with TLS. */
+function urlOfShell(name: string, hasToken: boolean): string {
+  const address = name.trim().replace(/^:/, 'localhost:');
+  return address.includes('://') ? address : `${hasToken && !LOOPBACK.test(address) ? 'https' : 'http'}://${address}`;
+}
+
+function serverUrls(servers: unknown, hasToken: boolean): string[] {
+  const ofShell = (variable('CONURE_SERVER') || ':8081').split(',').map((name) => urlOfShell(name, hasToken));
   const list = String(servers ?? variable('CONURE_SERVERS') ?? ofShell);
   const urls = list.split(',').map((url) => url.trim().replace(/\/+$/, ''));
-  if (!urls.every((url) => /^https?:\/\/[^/\s]/.test(url) && new URL(url))) {
+  if (!urls.every((url) => /^https?:\/\/[^/\s]/.test(url) && URL.canParse(url))) {
     throw new TypeError(`each server must be a URL such as https://10.0.0.1:8081, but they are '${list}'`);
   }
   return urls;
@@ -386,12 +350,12 @@ class Limit {
 
 // ---- connections ----
 
-type Message = InstanceType<typeof http.IncomingMessage>;
+type Message = Readable & Pick<http.IncomingMessage, 'statusCode' | 'statusMessage' | 'headers'>;
 type Outgoing = {method: string; headers: Record<string, string>; body: Uint8Array | undefined; isStream: boolean};
 /** `body` is empty for a stream, which is still to be read from `message`. */
 type Reply = {url: string; status: number; message: Message; body: Uint8Array[]};
 
-const bodyOf = (reply: Reply): string => toText(concat(reply.body));
+const bodyOf = (reply: Reply): string => toText(Buffer.concat(reply.body));
 
 function problemOf(reply: Reply): Json {
   const isOurs = reply.body.length && reply.message.headers['content-type'] === 'application/problem+json';
@@ -437,37 +401,31 @@ function resultOf(reply: Reply, isStream: boolean): Result {
   return {response: Object.defineProperty(response, 'url', {value: url}), text: bodyOf(reply)};
 }
 
-const isBadTls = (server: string, {code, message}: Json): boolean =>
-  server.startsWith('https') && BAD_TLS.test(`${code} ${message}`);
-
 /** fetch wraps the errors of its connection in a TypeError. */
 const causeOf = (error: unknown): unknown => (error as Json)['cause'] ?? error;
 
-/** In Bun, Readable.fromWeb can hold a chunk back. */
-function messageOf({status, statusText, headers, body}: Json, aborted: AbortController): Message {
+function messageOf({status, statusText, headers, body}: Json): Message {
   const reader = body?.getReader();
-  const message: Json = new Readable({
+  const message = new Readable({
     read: async () => {
       try {
-        message['push']((await reader?.read())?.value ?? null);
+        message.push((await reader?.read())?.value ?? null);
       } catch (error) {
-        message['destroy'](causeOf(error));
+        message.destroy(causeOf(error) as Error);
       }
     },
-    destroy: (error: Error | null, done: (error: Error | null) => void) => {
-      reader?.cancel().catch(() => {}); // this closes the connection in Deno, and the abort in Bun
-      if (!message['readableEnded']) aborted.abort(); // which is expensive
+    destroy: (error, done) => {
+      reader?.cancel().catch(() => {}); // this closes the connection
       done(error);
     },
   });
-  const fields = {statusCode: status, statusMessage: statusText, headers: Object.fromEntries(headers)};
-  return Object.assign(message, fields) as Message;
+  return Object.assign(message, {statusCode: status, statusMessage: statusText, headers: Object.fromEntries(headers)});
 }
 
 /** The reverse of resultOf, for an override of `request`. */
 function replyOf({response, text}: Result): Reply {
   const {url, status, headers, body} = response;
-  const message = messageOf({status, headers, body: text || body?.locked ? null : body}, new AbortController());
+  const message = messageOf({status, headers, body: text || body?.locked ? null : body});
   return {url, status, message, body: text ? [toBytes(text.replace(/\n?$/, '\n'))] : []};
 }
 
@@ -477,26 +435,25 @@ type Exchange = {response: Promise<Message>; abort(error: Error): void};
 function overFetch(fetch: Fetch, url: string, {method, headers, body}: Outgoing): Exchange {
   const aborted = new AbortController(), init = {method, headers, body, redirect: 'manual', signal: aborted.signal};
   const response = Promise.resolve(fetch(url, init)).then(
-    (head) => messageOf(head as Json, aborted), (error) => Promise.reject(causeOf(error)));
+    (head) => messageOf(head as Json), (error) => Promise.reject(causeOf(error)));
   return {response, abort: (error) => aborted.abort(error)};
 }
 
 /** Sends single attempts, and keeps the connections open between them. */
 class Transport {
   readonly #tls: Json;
-  readonly #hasOwnTls: boolean; // not only CONURE_CACERT
+  readonly #hasTls: boolean;
   readonly #fetch: Fetch | undefined;
   readonly #agents: Json;
   readonly #hangUps = new Set<() => void>();
-  #fetchWithoutCa: Fetch | undefined; // it has failed to verify a node that node:https has verified
 
-  constructor(options: Settings, servers: string[], maxConnections: number) {
+  constructor(options: ClientOptions, servers: string[], maxConnections: number) {
     if (options.fetch && typeof options.fetch !== 'function') throw new TypeError('fetch must be a function');
     const tls = tlsSettings(options, servers);
     const settings = {keepAlive: true, timeout: IDLE_MS, maxFreeSockets: 4 * maxConnections};
     const agentFor = (module: Json) => new module['Agent']({...module['globalAgent'].options, ...settings, ...tls});
     this.#tls = tls;
-    this.#hasOwnTls = Boolean(options.ca || options.cert || options.key);
+    this.#hasTls = Object.keys(tls).length > 0;
     this.#fetch = options.fetch;
     this.#agents = {'http:': agentFor(http), 'https:': agentFor(https)}; // with the proxy of the global ones
   }
@@ -508,18 +465,15 @@ class Transport {
 
   /** `graceMs` after the request is abandoned, it hangs up. */
   async send(server: string, target: string, outgoing: Outgoing, timeoutMs: number, abandoned?: Cancellation,
-             graceMs = 0, mayFetch = true): Promise<Reply> {
-    const fetch = mayFetch ? this.#fetchFor(server + target) : undefined;
+             graceMs = 0): Promise<Reply> {
+    const fetch = this.#fetch ?? this.#globalFetchFor(server + target);
     const exchange = fetch ? overFetch(fetch, server + target, outgoing) : this.#overHttp(server, target, outgoing);
     let message: Message | undefined, graceTimer: ReturnType<typeof setTimeout> | undefined;
-    let fail: (error: Error) => void;
-    const answered = new Promise<Message>((resolve, reject) => {
-      fail = reject;
-      exchange.response.then(resolve, reject);
-    });
+    const {promise: answered, resolve, reject} = Promise.withResolvers<Message>();
+    exchange.response.then(resolve, reject);
     const hangUp = () => {
       const error = new Error(TIMED_OUT);
-      fail(error);
+      reject(error);
       if (message) message.destroy(error);
       else exchange.abort(error);
     };
@@ -541,30 +495,24 @@ class Transport {
       return reply;
     } catch (error) {
       end();
-      const mayLackCa = !message && fetch && !this.#fetch && this.#agents['https:'].options.ca;
-      if (!mayLackCa || !isBadTls(server, error as Json)) throw error;
-      const reply = await this.send(server, target, outgoing, timeoutMs, abandoned, graceMs, false);
-      this.#fetchWithoutCa = fetch; // such as the wrapper of a tracing library, which knows nothing of CONURE_CACERT
-      return reply;
+      throw error;
     }
   }
 
   /** undefined stands for node:http. It carries what fetch cannot, such as settings for TLS. */
-  #fetchFor(url: string): Fetch | undefined {
-    if (this.#fetch || this.#hasOwnTls) return this.#fetch;
-    const fetch = runtime['fetch'], needsHttp = this.#tls['ca'] || BLOCKED_PORT.test(url) || UNFETCHABLE.test(url);
-    return fetch === this.#fetchWithoutCa || (fetch === importedFetch && needsHttp) ? undefined : fetch;
+  #globalFetchFor(url: string): Fetch | undefined {
+    const {fetch} = globalThis;
+    return this.#hasTls || (fetch === importedFetch && (BLOCKED_PORT.test(url) || UNFETCHABLE.test(url))) ?
+      undefined : fetch;
   }
 
   #overHttp(server: string, target: string, {method, headers, body}: Outgoing): Exchange {
     const url = new URL(server), path = url.pathname.replace(/\/$/, '') + target;
-    const {hostname, port, auth} = urlToHttpOptions(url); // beside a URL, Node.js 18 would ignore `path`
     if (body) headers = {'Content-Length': String(body.length), ...headers}; // Node.js omits it for a DELETE
-    const options = {...this.#tls, agent: this.#agents[url.protocol], hostname, port, auth, method, headers, path};
-    const request = (url.protocol === 'https:' ? https : http).request(options);
-    const response = new Promise<Message>((resolve, reject) => {
-      request.on('response', resolve).on('error', reject).end(body);
-    });
+    const options = {...this.#tls, agent: this.#agents[url.protocol], method, headers, path};
+    const request = (url.protocol === 'https:' ? https : http).request(url, options);
+    const {promise: response, resolve, reject} = Promise.withResolvers<Message>();
+    request.on('response', resolve).on('error', reject).end(body);
     return {response, abort: (error) => request.destroy(error)};
   }
 }
@@ -736,14 +684,14 @@ class Cluster {
   token = ''; // the last one
   isClosed = false;
 
-  constructor(options: Settings, request: Send) {
-    const {timeoutMs = 3000, retryForMs = 120_000, maxConnections = 128} = options;
-    const {maxWaiting = 10_000} = options, servers = serverUrls(options.servers);
+  constructor(options: ClientOptions, request: Send) {
+    const {timeoutMs = 3000, retryForMs = 120_000, maxConnections = 128, maxWaiting = 10_000} = options;
     if (retryForMs > 300_000) throw new RangeError('retryForMs must be at most 300000'); // idempotency keys expire
     if (!(maxConnections >= 1 && maxWaiting >= 1)) {
       throw new RangeError('maxConnections and maxWaiting must be at least 1');
     }
     const token = options.token ?? variable('CONURE_TOKEN') ?? '';
+    const servers = serverUrls(options.servers, Boolean(token));
     const lane = (size = maxConnections) => new Lane(servers, size, maxWaiting);
     this.servers = servers;
     this.request = request;
@@ -821,7 +769,7 @@ class Call {
     const query = defined(options.query ?? {}).map(([name, value]) => `${name}=${percentEncoded(value)}`);
     const body = options.body === undefined || /^(GET|HEAD)$/.test(method) ? undefined : toBytes(options.body);
     const token = cluster.currentToken(), headers = Object.fromEntries(defined({
-      'Idempotency-Key': method === 'GET' ? undefined : runtime['crypto'].randomUUID(),
+      'Idempotency-Key': method === 'GET' ? undefined : crypto.randomUUID(),
       Authorization: token ? `Bearer ${token}` : undefined, ...options.headers}));
     for (const [name, value] of Object.entries(headers)) { // the errors of fetch would look like an outage
       http.validateHeaderName(name);
@@ -912,7 +860,7 @@ class Call {
 
   async #judge(server: string, {code = '', message}: Json): Promise<string> {
     this.#isUnknown ||= !/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT/.test(code);
-    if (isBadTls(server, {code, message})) {
+    if (server.startsWith('https') && BAD_TLS.test(`${code} ${message}`)) {
       const settings = '`ca`, NODE_EXTRA_CA_CERTS and CONURE_CACERT';
       return this.#avoid(server, `TLS has failed; does the first of ${settings} that is set name their CA? ${message}`);
     }
@@ -1063,18 +1011,18 @@ class Stream {
 class Follower {
   readonly #values = new Map<string, string>();
   readonly #watch: Watch;
-  readonly #onChange: ((cache: Cache & Closable) => unknown) | undefined;
+  readonly #onChange: ((cache: Cache) => unknown) | undefined;
   readonly #options: CacheOptions;
   #failure = ''; // of onChange; the next change clears it
   #end = ''; // why it has stopped permanently
-  readonly cache: Cache & Closable = {
-    get: (key) => this.#checkedValues().get(isBytes(key) ? toText(key) : key),
+  readonly cache: Cache = {
+    get: (key) => this.#checkedValues().get(isUint8Array(key) ? toText(key) : key),
     snapshot: () => new Map(this.#checkedValues()),
     close: () => this.#close(),
     [Symbol.dispose]: () => this.#close(),
   };
 
-  constructor(watch: Watch, onChange: ((cache: Cache & Closable) => unknown) | undefined, options: CacheOptions) {
+  constructor(watch: Watch, onChange: ((cache: Cache) => unknown) | undefined, options: CacheOptions) {
     this.#watch = watch;
     this.#onChange = onChange;
     this.#options = options;
@@ -1156,6 +1104,7 @@ class Renewed {
   readonly wait = (): Promise<void> => new Promise((resolve) => onAbort(this.#ended.signal, resolve));
 
   readonly renew = async (options: CallOptions = {}): Promise<boolean> => {
+    checkOptions(options, ...CALL);
     const sent = performance.now(); // the TTL counts from here, because the response may be late
     const timeoutMs = Math.min(this.#ttlMs / 5, 3000);
     const reply = await this.#cluster.request('POST', `/leases/${this.id}`, {...options, timeoutMs});
@@ -1229,7 +1178,7 @@ class Acquisition {
   #mayHaveLease = false;
 
   constructor(cluster: Cluster, path: string, options: LockOptions) {
-    const {ttlMs = 30_000, waitMs = Infinity, owner = `${hostname()} pid ${runtime['process'].pid}`} = options;
+    const {ttlMs = 30_000, waitMs = Infinity, owner = `${hostname()} pid ${process.pid}`} = options;
     const {deadlineMs, signal} = options, defaultMs = Math.max(waitMs, 0) + cluster.deadlineMs;
     const limit = new Limit(deadlineMs ?? (defaultMs < TIMER_MS_MAX ? defaultMs : Infinity), signal);
     const lastWait = deadlineMs === undefined ? Infinity : limit.lastStart; // so that the response arrives in time
@@ -1261,7 +1210,7 @@ class Acquisition {
   }
 
   async #wait(): Promise<Reply> {
-    this.#key = runtime['crypto'].randomUUID();
+    this.#key = crypto.randomUUID();
     while (!this.#cluster.isClosed) {
       const waitMs = Math.min(Math.max((this.#waitUntil ?? 0) - performance.now(), 1), 60_000);
       if (waitMs < LOCK_POLL_MS) {
@@ -1298,9 +1247,9 @@ export class Client {
   readonly #held = new Map<number, Renewed>(); // the leases of locks
   readonly #leases = new Set<Lease>();
 
-  constructor(options?: Settings);
-  constructor(servers: string | string[] | URL | undefined, options?: Settings);
-  constructor(first?: Settings | string | string[] | URL, second: Settings = {}) {
+  constructor(options?: ClientOptions);
+  constructor(servers: string | string[] | URL | undefined, options?: ClientOptions);
+  constructor(first?: ClientOptions | string | string[] | URL, second: ClientOptions = {}) {
     const hasServers = first === undefined || typeof first === 'string' || Array.isArray(first) || first instanceof URL;
     const options = hasServers ? second : first;
     checkOptions(options, ...CLIENT);
@@ -1328,7 +1277,6 @@ export class Client {
   // ---- keys ----
 
   async get(key: Data, options: GetOptions = {}): Promise<Entry | undefined> {
-    if (isMapped(arguments)) options = {};
     checkOptions(options, 'stale', ...CALL);
     const fields = await this.#read(key, options);
     return fields && entryOf(fields);
@@ -1348,7 +1296,6 @@ export class Client {
   }
 
   async delete(key: Data, options: DeleteOptions = {}): Promise<void> {
-    if (isMapped(arguments)) options = {};
     checkOptions(options, ...CONDITION);
     const {deadlineMs, signal} = options, query = {key: nameOf(key)}, headers = condition(key, options);
     checked(await this.#cluster.request('DELETE', '/kv', {deadlineMs, signal, query, headers}));
@@ -1363,7 +1310,6 @@ export class Client {
 
   /** The keys in order, all at one revision. Further pages take the first page's revision as `at`. */
   async scan(prefix: Data, options: ScanOptions = {}): Promise<Page> {
-    if (isMapped(arguments)) options = {};
     checkOptions(options, 'after', 'limit', 'at', 'stale', ...CALL);
     const {after, limit, at} = options, stale = options.stale && at === undefined;
     const {keys, summary} = await this.#range({prefix, after, limit, at}, {...options, stale});
@@ -1427,7 +1373,7 @@ export class Client {
 
   /** A range also shows the lease, and a 404 from a wrong URL does not look like a missing key. */
   async #read(key: Data, options: GetOptions): Promise<Json | undefined> {
-    const start = nameOf(key), end = isBytes(start) ? concat([start, new Uint8Array(1)]) : `${start}\0`;
+    const start = nameOf(key), end = isUint8Array(start) ? Buffer.concat([start, new Uint8Array(1)]) : `${start}\0`;
     return (await this.#range({start, end, leases: 'true'}, options)).keys[0];
   }
 
@@ -1443,8 +1389,7 @@ export class Client {
 
   /** Waits for the keys under the prefix. It then keeps them current, and calls `onChange`. If that throws, so do the
    * cache's reads until the next change, unless there is `onError`. `signal` ends the cache. */
-  async cache(prefix: Data, onChange?: (cache: Cache & Closable) => unknown,
-              options: CacheOptions = {}): Promise<Cache & Closable> {
+  async cache(prefix: Data, onChange?: (cache: Cache) => unknown, options: CacheOptions = {}): Promise<Cache> {
     checkOptions(options, 'onError', ...CALL);
     if ([onChange, options.onError].some((callback) => callback && typeof callback !== 'function')) {
       throw new TypeError('onChange and onError must be functions, as in cache(prefix, onChange, {onError})');
@@ -1495,7 +1440,7 @@ export class Client {
   /** Waits for the lock, renews its lease in the background, and releases it when `work` has ended. That throws
    * LockLost if the lock was lost during `work`, and no call has said so. `owner` is a name for people. `deadlineMs`
    * and `signal` do not end `work`, and the client's deadline counts from the end of `waitMs`. */
-  async lock<T>(name: Data, work: (lock: Lock & Renewable) => Promise<T>, options: LockOptions = {}): Promise<T> {
+  async lock<T>(name: Data, work: (lock: Lock) => Promise<T>, options: LockOptions = {}): Promise<T> {
     checkOptions(options, 'ttlMs', 'waitMs', 'owner', ...CALL);
     if (typeof work !== 'function') throw new TypeError('work must be a function, as in lock(name, work, options)');
     const path = `/locks/${percentEncoded(name)}`;

@@ -418,6 +418,22 @@ class Connections(Secure):
         with self.raises("Error", "418"):
             get(CONURE_SERVER=f"127.0.0.1:{free_ports(1)[0]}, :{plain.server_port}", CONURE_CACERT="missing.pem")
 
+    def test_token_needs_tls_at_a_remote_address_without_a_scheme(self):
+        """The clients take 0.0.0.0 for a remote address, but Linux connects it to 127.0.0.1."""
+        def get(server, token):
+            db = self.enterContext(Driver(COMMAND("driver"), {"CONURE_SERVER": server, "CONURE_TOKEN": token}))
+            db.connect()
+            db.get(self.key)
+
+        plain = self.server(lambda _: (418, {}))
+        remote = f"0.0.0.0:{plain.server_port}"
+        with self.raises("Error", f"https://{remote}: TLS has failed"):
+            get(remote, "secret")
+        for server, token in (remote, ""), (f"http://{remote}", "named"), (f"127.0.0.1:{plain.server_port}", "local"):
+            with self.raises("Error", "418"):
+                get(server, token)
+        self.assertEqual(plain.requests, [("GET", None), ("GET", "Bearer named"), ("GET", "Bearer local")])
+
     def test_mistakes_fail_at_once(self):
         other_ca = PKI.issue("other")[0]
         mistakes = [("Error", "name their CA", [self.node], {"ca": other_ca}),

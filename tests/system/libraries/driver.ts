@@ -1,7 +1,7 @@
 // As driver.py, for conuredb.ts. It translates the names and units of the options.
 import {readFileSync} from 'node:fs';
 import {createInterface} from 'node:readline';
-import {type Cache, Client, type Closable, type Entry, type Lease, type Watch} from './conuredb.ts';
+import {type Cache, Client, type Entry, type Lease, type Watch} from './conuredb.ts';
 
 type Options = Record<string, any>;
 const CHANGES: Record<string, (old?: string) => string | undefined> = {
@@ -16,15 +16,15 @@ const OPTIONS: Options = {
   ttl: time('ttlMs'), wait: time('waitMs'), timeout: time('timeoutMs'), retry_for: time('retryForMs'),
   deadline: time('deadlineMs'), token_file: (path: string) => ['token', () => readFileSync(path, 'utf8')]};
 
-const plain = (_: string, value: unknown) =>
-  value instanceof Map ? Object.fromEntries(value) : typeof value === 'bigint' ? `${value}n` : value ?? null;
-const report = (line: object) => console.log(JSON.stringify(line, plain).replace(/"(\d{16,})n"/g, '$1'));
-const parse = (line: string) => JSON.parse(line.replace(/": (\d{17,})\b/g, '": "$1n"'),
-                                           (_, value) => /^\d{17,}n$/.test(value) ? BigInt(value.slice(0, -1)) : value);
+const plain = (_: string, value: unknown) => value instanceof Map ? Object.fromEntries(value) :
+  typeof value === 'bigint' ? JSON.rawJSON(String(value)) : value ?? null;
+const report = (line: object) => console.log(JSON.stringify(line, plain));
+const parse = (line: string) =>
+  JSON.parse(line, (_, value, {source = ''}) => /^\d{17,}$/.test(source) ? BigInt(source) : value);
 const failure = (error: any) => ({kind: error.name, detail: error.message, status: error.status ?? 0});
 const call = (name: string, values: unknown[], options: Options) =>
   (calls[name] ?? (db as Options)[name].bind(db))(...values, options);
-let db: Client | undefined, entry: Entry | undefined, changes: Watch, copy: Cache & Closable;
+let db: Client | undefined, entry: Entry | undefined, changes: Watch, copy: Cache;
 let held: {check(): void}, lease: Lease, endWork: () => void, released: Promise<void>;
 
 const calls: Options = {

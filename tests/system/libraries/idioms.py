@@ -114,8 +114,8 @@ class Python(Secure):
         relay = self.enterContext(Relay(self.node.url))
         self.assertEqual(self.run_python("""
             db.use_next_server()
-            print(db.request("GET", "/whoami").url)""", CONURE_SERVERS=f"{self.node.url},{relay.url}"),
-                         f"{relay.url}/whoami\n")
+            print(db.request("GET", "/status").url)""", CONURE_SERVERS=f"{self.node.url},{relay.url}"),
+                         f"{relay.url}/status\n")
 
 
 @only_in("typescript")
@@ -124,8 +124,8 @@ class JavaScript(Secure):
         self.program("""
             const url = process.env.NAMED, {token} = process.env, work = async () => {};
             for (const servers of [url, [url], new URL(url)]) await new conuredb.Client(servers, {token}).put(key, '1');
-            const named = new conuredb.Client({servers: url, token, port: 3000, apiKey: 'x', authUrl: 'y'});
-            for (const options of [{url}, {server: url, token}, {servers: url, timeout: 5}, 8081]) {
+            const named = new conuredb.Client({servers: url, token});
+            for (const options of [{url}, {server: url, token}, {servers: url, timeout: 5}, {ttlMs: 5}, 8081]) {
               assert.throws(() => new conuredb.Client(options), TypeError);
             }
             for (const options of [{ttl: 60}, {tll: 60}, {ttl: 60, ifRevision: 0}, {ttlMs: 5000, if_revision: 0}, 60,
@@ -138,13 +138,14 @@ class JavaScript(Secure):
                                 () => named.get(), () => named.put({}, '2'), () => named.deletePrefix(undefined)]) {
               await assert.rejects(call(), TypeError);
             }
-            const shared = {ttlMs: 5_000_000, waitMs: 0};
-            await named.lock(key, () => named.put(`${key}/shared`, '', shared), shared);
-            await named.put(`${key}/plain`, '', false);
-            await Promise.all([`${key}/plain`].map(named.delete, named));
+            await assert.rejects(named.put(key, '2', {ttlMs: 5000, colour: 'red'}), /unknown option colour: .*ttlMs/);
+            await assert.rejects(named.delete(key, {timeoutMs: 5000}), /unknown option timeoutMs/);
+            await assert.rejects([key].map(named.delete, named)[0], /expected an object/);
+            await named.lock(key, (lock) => assert.rejects(lock.renew({ttlMs: 5000}), /unknown option ttlMs/));
             const binary = (byte) => Buffer.concat([Buffer.from(key), Buffer.of(byte)]);
             await named.put(binary(255), 'bytes');
-            const found = await Promise.all([key, binary(254), new Uint8Array(binary(255))].map(named.get, named));
+            const keys = [key, binary(254), new Uint8Array(binary(255))];
+            const found = await Promise.all(keys.map((each) => named.get(each)));
             assert.deepEqual(found.map((entry) => entry?.value), ['1', undefined, 'bytes']);
             assert.deepEqual(await named.scan(key, {limit: 1}), found.slice(0, 1));""",
                      CONURE_SERVERS=self.server(lambda _: (418, {})).url, NAMED=self.node.url, token=self.token)

@@ -19,6 +19,7 @@ import zipfile
 
 from etcd_compat.programs import install
 from system.docs import examples, first_hour
+from system.libraries import languages
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 MANUAL = (ROOT / "deploy/docs/clients.md").read_text()
@@ -110,15 +111,14 @@ def typescript(home):
     own = {"npm_config_userconfig": os.path.expanduser("~/.npmrc"), "npm_config_cache": os.path.expanduser("~/.npm")}
     from_archive = f"(cd ~/{SOURCE}; npm pack); npm install ~/{SOURCE}/conuredb-*.tgz"
     clean = f"rm -rf node_modules package-lock.json {SOURCE}/build"
-    for version, ways in ("nodejs=22", commands("npm")), ("nodejs", [*commands("npm"), from_archive]):
-        install.provide(BUILD, [install.conda(version, "node")])
-        for command in ways:
-            (home / "package.json").write_text('{"type": "module"}')
-            sh(f"{clean}; node --version; {command}", home, HOME=str(home), **own)
-            follow_tutorial(home, "connect.ts", "const token = process.env.TOKEN;\n" + block("ts"))
-    sh("sed s,./conuredb.ts,conuredb, conuredb/deploy/docs/examples/service.ts > service.ts; "
-       "npm install typescript@7.1.2 @types/node@26; "
-       "npx tsc --noEmit --strict --module nodenext --types node service.ts", home)
+    languages.require_node()
+    for command in *commands("npm"), from_archive:
+        (home / "package.json").write_text('{"type": "module"}')
+        sh(f"{clean}; {command}", home, HOME=str(home), **own)
+        follow_tutorial(home, "connect.ts", "const token = process.env.TOKEN;\n" + block("ts"))
+    sh("sed s,./conuredb.ts,conuredb, conuredb/deploy/docs/examples/service.ts > service.ts", home)
+    subprocess.run([*languages.tsc(BUILD), "--module", "nodenext", "--types", "node", "service.ts"], cwd=home,
+                   check=True)
 
 
 if __name__ == "__main__":

@@ -21,8 +21,10 @@ TRANSPORT = os.environ.get("CONURE_TRANSPORT")  # "fetch" or "http"; without it,
 
 
 def copy_sources(folder, suffix):
-    for path in *DEPLOY.glob(f"docs/examples/*{suffix}"), DEPLOY / f"clients/conuredb{suffix}", HERE / f"driver{suffix}":
-        shutil.copy(path, folder)
+    for source in DEPLOY / "clients", DEPLOY / "docs/examples":
+        for path in source.glob(f"*{suffix}"):
+            shutil.copy(path, folder)
+    shutil.copy(HERE / f"driver{suffix}", folder)
 
 
 def with_transport(options, environment, ca):
@@ -41,9 +43,13 @@ def python(folder):
     return lambda name: [sys.executable, "-B", f"{folder}/{name}.py"]
 
 
-def typescript(folder):
+def require_node():
     if not shutil.which("node") or int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 26:
         install.skip("the PATH has no Node.js 26")
+
+
+def typescript(folder):
+    require_node()
     copy_sources(folder, ".ts")
     return lambda name: ["node", f"{folder}/{name}.ts"]
 

@@ -37,17 +37,17 @@ class Python(Program):
     def mypy(self, text):
         self.check_types("typed.py", text, "mypy", "--strict", "--follow-imports=silent", "--ignore-missing-imports")
 
-    def test_subclass_with_the_first_signatures(self):
+    def test_overrides_of_put_delete_and_watch(self):
         self.assertEqual(self.run_python("""
             class Audited(conuredb.Client):
-                def put(self, key, value, *, ttl=None, lease=None, if_revision=None):
+                def put(self, key, value, **options):
                     print("put", value)
-                    return super().put(key, value, ttl=ttl, lease=lease, if_revision=if_revision)
-                def delete(self, key, *, if_revision=None):
+                    return super().put(key, value, **options)
+                def delete(self, key, **options):
                     print("delete")
-                    super().delete(key, if_revision=if_revision)
-                def watch(self, prefix):
-                    for changes in super().watch(prefix):
+                    super().delete(key, **options)
+                def watch(self, prefix, **options):
+                    for changes in super().watch(prefix, **options):
                         yield {key: value and value.upper() for key, value in changes.items()}
             db = Audited()
             cache = db.cache(key)
@@ -314,29 +314,20 @@ class TypeScript(Program):
             assert.equal((await audited.cache(key)).get('extra'), 'yes');
             audited.close();"""), "a\nb\n")
 
-    def test_one_object_of_options_for_all_calls(self):
-        self.program("""
-            for (const options of [{timeoutMs: 5000}, {timeoutMs: 5000, ttlMs: 60_000}, {ttlMs: 60_000}, {waitMs: 1},
-                                   {servers: process.env.CONURE_SERVERS, retryForMs: 5000}]) {
-              const db = new conuredb.Client(options);
-              await db.lock(key, () => db.put(key, '1', options), options);
-              await db.update(key, (old) => old, options);
-              assert.equal((await db.scan(key, options)).length, 1);
-              await db.request('GET', '/status', options);
-              await db.delete(key, options);
-            }""")
+    def test_types_of_the_examples_and_the_driver(self):
+        names = "cached_config", "compare_and_swap", "driver", "lock", "service", "sessions"
+        self.tsc("".join(f"import './{name}.ts';" for name in names))
 
     def test_types_of_reassigned_results_mocks_and_subclasses(self):
         self.tsc("""
             import {Client} from './conuredb.ts';
-            import type {ClientOptions, Data, Entry, PutOptions, RequestOptions} from './conuredb.ts';
+            import type {Data, Entry, PutOptions, RequestOptions} from './conuredb.ts';
 
             export async function report(db: Client): Promise<Entry[]> {
               let rows = await db.scan('shop/');
               rows = rows.filter((row) => row.value !== '').concat(await db.scan('orders/'));
               return rows;
             }
-            export const tokenOf = (options: ClientOptions): string | undefined => options.token?.slice(0, 8);
             export const stop = (db: Client): void => db.close();
             export const fake: Pick<Client, 'get' | 'scan' | 'close'> = {
               get: async () => undefined, scan: async () => [{key: 'k', value: 'v', revision: 1}], close() {}};
@@ -368,7 +359,7 @@ class TypeScript(Program):
               return [page.revision + 1, page.more];
             }""")
 
-    def test_types_of_todays_options(self):
+    def test_types_of_options(self):
         self.tsc("""
             import {Client} from './conuredb.ts';
 
@@ -377,42 +368,16 @@ class TypeScript(Program):
             // @ts-expect-error: the client does not wait for a token
             export const wrong = new Client({token: async () => 'secret'});""")
 
-    def test_replaced_fetch_with_any_name_wins_over_the_ca_of_the_environment(self):
+    def test_replaced_fetch_gets_no_content_length(self):
         """undici refuses a request in which both the client and fetch have set Content-Length."""
         self.program("""
-            const undiciFetch = fetch, {NODE, CONURE_SERVERS} = process.env;
-            globalThis.fetch = (url, init) => {
-              assert(!new Headers(init.headers).has('Content-Length'));
-              return url.includes('mocked') ? Promise.resolve(new Response('{"count":0}\\n')) : undiciFetch(NODE, init);
-            };
-            const db2 = new conuredb.Client({retryForMs: 0});
-            assert.equal(await db2.get('mocked'), undefined);
-            await db2.put(key, '1');
-            assert.equal(await db.get('mocked'), undefined);""", CONURE_SERVERS=self.nowhere, NODE_EXTRA_CA_CERTS="",
-                     NODE=self.server(lambda _: (200, {"X-Conure-Revision": 7})).url)
-
-    def test_wrapper_of_fetch_that_lacks_the_ca_of_the_environment(self):
-        self.program("""
             const real = fetch;
-            globalThis.fetch = (url, init) => real(url, init);
-            await Promise.all([db.put(key, '1'), db.put(key, '1')]);
-            assert.equal((await db.get(key)).value, '1');""", NODE_EXTRA_CA_CERTS="")
-
-    def test_one_bad_node_does_not_end_the_use_of_a_replaced_fetch(self):
-        """The first node has no TLS. Only the replacement knows the address of the second."""
-        self.program("""
-            const real = fetch, {NODE, NOWHERE} = process.env;
-            globalThis.fetch = (url, init) => real(url.replace(NOWHERE, NODE), init);
-            await new conuredb.Client({retryForMs: 10_000}).put(key, '1');""", NODE_EXTRA_CA_CERTS="",
-                     CONURE_SERVERS=f"{self.server(lambda _: None).url.replace('http', 'https')},{self.nowhere}",
-                     NOWHERE=self.nowhere, NODE=self.server(lambda _: (200, {"X-Conure-Revision": 7})).url)
-
-    def test_ca_of_the_global_agent(self):
-        self.program("""
-            import {readFileSync} from 'node:fs';
-            import https from 'node:https';
-            https.globalAgent.options.ca = readFileSync(process.env.CA);
-            await new conuredb.Client().put(key, '1');""", NODE_EXTRA_CA_CERTS="", CONURE_CACERT="", CA=PKI.ca)
+            globalThis.fetch = (url, init) => {
+              if (new Headers(init.headers).has('Content-Length')) process.exit(1);
+              return real(process.env.NODE, init);
+            };
+            assert.equal(await db.put(key, '1'), 7);""", CONURE_SERVERS=self.nowhere,
+                     NODE=self.server(lambda _: (200, {"X-Conure-Revision": 7})).url)
 
     def test_invalid_request_is_no_outage(self):
         self.program("""
@@ -423,11 +388,13 @@ class TypeScript(Program):
               await assert.rejects(db.request('GET', '/status', {headers}), TypeError);
             }""")
 
-    def test_own_tls_settings_win_over_a_replaced_fetch(self):
+    def test_any_ca_wins_over_a_replaced_fetch(self):
         self.program("""
             import {readFileSync} from 'node:fs';
             globalThis.fetch = () => process.exit(1);
-            await new conuredb.Client({ca: readFileSync(process.env.CONURE_CACERT)}).put(key, '1');""")
+            await db.put(key, '1');
+            await new conuredb.Client({ca: readFileSync(process.env.CONURE_CACERT)}).put(key, '1');""",
+                     NODE_EXTRA_CA_CERTS="")
 
     def test_option_fetch_always_wins(self):
         self.program("""
@@ -446,17 +413,10 @@ class TypeScript(Program):
         self.assertIsNone(self.db.get(self.key))
 
     def test_global_proxy(self):
-        """Node.js 26 ignores the dispatcher of Debian's undici, but can set a proxy itself. runtimes.py tries more."""
         proxy = self.enterContext(Tunnel(self.node.url))
         self.program("""
             import http from 'node:http';
-            import {createRequire} from 'node:module';
-            if (http.setGlobalProxyFromEnv) {
-                http.setGlobalProxyFromEnv({https_proxy: process.env.PROXY});
-            } else {
-                const {ProxyAgent, setGlobalDispatcher} = createRequire(import.meta.url)('undici');
-                setGlobalDispatcher(new ProxyAgent(process.env.PROXY));
-            }
+            http.setGlobalProxyFromEnv({https_proxy: process.env.PROXY});
             await db.lock(key, () => db.put(key, '1'));
             assert.equal((await db.cache(key)).get(key), '1');
             db.close();""", CONURE_SERVERS=self.nowhere, PROXY=f"http://{proxy.address}", no_proxy="")

@@ -1,5 +1,5 @@
-// The program of runtimes.py, for every JavaScript runtime. It gets the package from a file that imports or requires
-// it. It leaves most clients open, because idle connections must not keep the process alive.
+// The program of npm_package.py. It gets the package from a file that imports or requires it. It leaves most clients
+// open, because idle connections must not keep the process alive.
 const assert = require('node:assert');
 const {Buffer} = require('node:buffer');
 const {readFileSync} = require('node:fs');
@@ -26,7 +26,7 @@ async function binaryData({toBytes}, db) {
   assert.ok(Buffer.from(bytes).equals(toBytes(entry.value)));
 }
 
-/** runtimes.py counts the connections of the relay. */
+/** npm_package.py counts the connections of the relay. */
 async function idleCache({Client}, db) {
   const watches = async () => Number(/^conure_http_watches (\d+)/m.exec((await db.request('GET', '/metrics')).text)[1]);
   await db.put('config/colour', 'red');
