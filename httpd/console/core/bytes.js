@@ -58,7 +58,7 @@ function escapeByte(letter) {
 export function bytesOf(record, name) {
   if (record[name] !== undefined)
     return new TextEncoder().encode(record[name]);
-  return Uint8Array.from(atob(record[name + '_base64'] ?? ''), letter => letter.charCodeAt(0));
+  return Uint8Array.fromBase64(record[name + '_base64'] ?? '');
 }
 
 export function keyOf(record, name = 'key') {
@@ -68,12 +68,12 @@ export function keyOf(record, name = 'key') {
 /** The same in a request: {[name]: text} or {[name_base64]: ...}. */
 export function memberOf(name, bytes) {
   const text = textOfBytes(bytes);
-  if (text !== null)
-    return {[name]: text};
-  let letters = '';
-  for (const byte of bytes)
-    letters += String.fromCharCode(byte);
-  return {[name + '_base64']: btoa(letters)};
+  return text === null ? {[name + '_base64']: bytes.toBase64()} : {[name]: text};
+}
+
+/** Two hexadecimal digits for each byte, with blanks between the bytes. */
+export function hexOf(bytes) {
+  return bytes.toHex().replace(/..(?!$)/g, '$& ');
 }
 
 export function isEqual(a, b) {

@@ -2,6 +2,7 @@
  * bound in bytes, so each key is asked for its size first. */
 
 import {send} from './api.js';
+import {hexOf} from './bytes.js';
 import {readChanges} from './events.js';
 import {stringsOf} from './strings.js';
 
@@ -15,8 +16,7 @@ const SAMPLE = 256; // bytes that a preview is made of
 function previewOf(bytes) {
   const text = new TextDecoder().decode(bytes.subarray(0, SAMPLE), {stream: bytes.length > SAMPLE});
   if (/[\x00-\x08\x0e-\x1a\x1c-\x1f\x7f\ufffd]/.test(text))
-    return {kind: 'binary', text: stringsOf(bytes).join(' ').slice(0, SAMPLE) ||
-      Array.from(bytes.subarray(0, 16), byte => byte.toString(16).padStart(2, '0')).join(' ')};
+    return {kind: 'binary', text: stringsOf(bytes).join(' ').slice(0, SAMPLE) || hexOf(bytes.subarray(0, 16))};
   return {kind: bytes.length ? '' : 'empty', text: text.replace(/\s+/g, ' ').trim()};
 }
 

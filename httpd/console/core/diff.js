@@ -1,6 +1,6 @@
 /* The differences of two values, as lines. */
 
-import {textOfBytes} from './bytes.js';
+import {hexOf, textOfBytes} from './bytes.js';
 import {h} from './dom.js';
 import {STRINGS_MAX, stringsOf} from './strings.js';
 
@@ -83,8 +83,7 @@ const linesOf = text => text.match(/[^\n]*\n|[^\n]+/g) ?? [];
 function rowsOf(bytes, start) {
   const rows = [], end = Math.min(bytes.length, start + BYTES_MAX);
   for (let at = start; at < end; at += ROW)
-    rows.push(`${at.toString(16).padStart(6, '0')}  ${Array.from(bytes.subarray(at, Math.min(at + ROW, end)),
-      byte => byte.toString(16).padStart(2, '0')).join(' ')}\n`);
+    rows.push(`${at.toString(16).padStart(6, '0')}  ${hexOf(bytes.subarray(at, Math.min(at + ROW, end)))}\n`);
   return end === bytes.length ? rows : [...rows, `and ${(bytes.length - end).toLocaleString()} more bytes\n`];
 }
 

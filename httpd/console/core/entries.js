@@ -128,7 +128,7 @@ function readJson(text, {add, note, warn}) {
       more = more !== null && orderOf(last) <= orderOf(more) ? more : null; // the next page of the list
       add(entry);
     } catch (error) {
-      throw problemAt(text, at, error.name === 'InvalidCharacterError' ? 'the key or the value is not valid base64.'
+      throw problemAt(text, at, error instanceof SyntaxError ? 'the key or the value is not valid base64.'
         : error.message);
     }
     const other = Object.keys(object).find(name => !known.has(name));

@@ -6,7 +6,7 @@
  * line: label(position), where the line has the size lineSize(line), and perhaps explain(line); and perhaps load(), which
  * loads what check needs. */
 
-import {textOfBytes} from './bytes.js';
+import {hexOf, textOfBytes} from './bytes.js';
 import {regions} from './diff.js';
 import {layOut, readJson} from './json.js';
 
@@ -90,10 +90,10 @@ const hex = {
   show(bytes) {
     const rows = [];
     for (let at = 0; at < bytes.length; at += ROW)
-      rows.push(Array.from(bytes.subarray(at, at + ROW), byte => byte.toString(16).padStart(2, '0')).join(' '));
+      rows.push(hexOf(bytes.subarray(at, at + ROW)));
     return rows.join('\n');
   },
-  parse: edited => Uint8Array.from(digitsOf(edited).match(/../g) ?? [], pair => parseInt(pair, 16)),
+  parse: edited => Uint8Array.fromHex(digitsOf(edited)),
   check(edited) {
     const index = edited.split('\n').map(digitsOf).findIndex(digits => digits.length % 2 || /[^\da-f]/i.test(digits));
     return index < 0 ? null : {line: index + 1, message: 'each byte must consist of two hexadecimal digits (0–9, a–f)'};

@@ -94,8 +94,13 @@ export function openValue(place, {key, options}) {
     editor.show(draft);
   }
 
+  /** The editor shows the error in such a text. */
+  function hasNoBytes() {
+    return formats[draft.name].isStrict && editor.problem();
+  }
+
   function changeFormat(name) {
-    if (formats[draft.name].isStrict && editor.problem())
+    if (hasNoBytes())
       choice.value = draft.name;
     else
       edit(makeDraft(editor.isChanged() ? editor.take().bytes : draft.bytes, name));
@@ -184,6 +189,8 @@ export function openValue(place, {key, options}) {
   /** Somebody else has changed the key. */
   async function meet() {
     const theirs = await readOrNothing(key);
+    if (hasNoBytes())
+      return;
     const merged = await askToMerge(key, base, editor.take().bytes, theirs);
     if (!merged)
       return;

@@ -97,6 +97,20 @@ export const properties = {
     for (const [mine, theirs] of [[now, base], [base, now], [now, now]])
       same(merge(base, mine, theirs).flat(), now, [base, mine, theirs]);
   },
+  hexHasTwoDigitsForEachByte() {
+    const bytes = someBytes();
+    same(formats.hex.show(bytes), [...bytes].map(byte => (256 + byte).toString(16).slice(1)).join(' '), bytes);
+  },
+  invalidBase64IsRefusedWithItsLine() {
+    const text = JSON.stringify({key: 'k', value_base64: '!' + someText()});
+    let message;
+    try {
+      readEntries(encode(text));
+    } catch (error) {
+      message = error.message;
+    }
+    same(message, 'Line 1: the key or the value is not valid base64.', text);
+  },
   filesRoundTrip() {
     const key = 'k' + someText(), value = someText(), quote = text => `"${text.replaceAll('"', '""')}"`;
     const json = JSON.stringify({key, value});
