@@ -120,7 +120,7 @@ int main(int argc, char **argv)
     if (options.complete)
         return show_completions(&options);
     bool shows_help = options.help && !(count && command_find(&words[0]));
-    if (options.version) {
+    if (options.version && !count) {
         printf("conure-repl %s\n", CONURE_VERSION);
         return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
     }
@@ -128,7 +128,5 @@ int main(int argc, char **argv)
         return show_help();
     if (settings_apply(&options, &error) || (options.escapes && unescape(words, count, &error)))
         return fail_usage(error.text);
-    if (!options.help && !(count && word_is(&words[0], "help")))
-        settings_warn_of_default(&options);
     return run(&options, words, count);
 }

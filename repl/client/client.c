@@ -184,8 +184,8 @@ static bool is_node(const struct attempt *attempt, const char *server)
     return is_refused;
 }
 
-/* Every web server has the status 404, but only that of a node means that a key or lease is absent. All
- * releases send a title, the status and a detail, and unlike most frameworks no type. Any other body
+/* Every web server has the status 404, but only that of a node means that a key or lease is absent. A
+ * node sends a title, the status and a detail, and unlike most frameworks no type. Any other body
  * needs a second request, because a proxy may have replaced the node's body by its own error page. */
 static enum outcome judge_not_found(const struct attempt *attempt, const char *server)
 {

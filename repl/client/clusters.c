@@ -11,8 +11,7 @@ static void read_id(const struct buffer *body, char id[CLUSTERS_ID_BYTES],
 {
     cJSON *status = cJSON_ParseWithLength((const char *)body->bytes, body->length);
     bool serves = json_get_text(status, "leader_id")[0] &&
-                  !strcmp(json_get_text(status, "membership"), "member") &&
-                  !cJSON_IsTrue(json_get(status, "cluster_is_empty"));
+                  !strcmp(json_get_text(status, "membership"), "member");
     (void)snprintf(claimed, CLUSTERS_ID_BYTES, "%s", json_get_text(status, "cluster_id"));
     (void)snprintf(id, CLUSTERS_ID_BYTES, "%s", serves ? claimed : "");
     cJSON_Delete(status);

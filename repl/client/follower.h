@@ -14,6 +14,9 @@ struct follower_pair {
     struct bytes key, value;
 };
 
+#define FOLLOWER_EMPTY_PREFIX                                                                      \
+    "the prefix is empty: name one, such as app/, or add --allow-empty to select all keys"
+
 struct follower {
     /* Set by the owner. */
     const struct invocation *invocation;

@@ -1,10 +1,10 @@
-/* After a warning, asks on a terminal whether to go on. Released scripts must not hang, so only a
- * command that was typed at the shell's prompt waits for the answer without a limit; others go on
- * without one. */
+/* After a warning, a command goes on only with the user's consent: the option --yes, or a yes on the
+ * terminal. A dry run needs none. */
 #pragma once
 
 #include "repl/client/session.h"
 
-/* Returns an exit code after an error was printed; nothing must be changed then. *ret_is_confirmed:
- * the user has answered yes, or has given --yes. */
-int question_ask(const struct invocation *invocation, bool *ret_is_confirmed);
+/* Whether the command would go on without a question. */
+bool question_is_settled(const struct invocation *invocation);
+/* Returns an exit code after an error was printed; the command must stop then. */
+int question_ask(const struct invocation *invocation);

@@ -13,7 +13,6 @@ struct session {
     struct word_list words;
     unsigned long line_number; /* of a script, from 1; 0: not a script */
     bool stdin_is_commands;    /* so `put -x` cannot read a value from it */
-    bool is_typed_ahead;       /* the command was waiting before its prompt, as in a script */
     bool exit_requested;
     bool is_compared; /* the clusters of the servers (clusters.h) */
     bool is_muted;    /* errors are not printed, because they repeat the last one */

@@ -31,19 +31,6 @@ struct settings {
     char paths[PATHS][PATH_MAX];
 };
 
-static int add_servers(struct url_servers *servers, const char *text, struct error *error)
-{
-    struct url_servers more;
-    int code = url_parse_servers(text, &more, error);
-    if (code)
-        return code;
-    if (servers->count + more.count > REPL_SERVERS_MAX)
-        return error_set(error, -EINVAL, "at most %u servers are allowed", REPL_SERVERS_MAX);
-    memcpy(servers->urls[servers->count], more.urls, more.count * sizeof(*more.urls));
-    servers->count += more.count;
-    return 0;
-}
-
 /* The file may be a symlink. A relative path then refers to the directory of its target. */
 static int take(void *context, const struct config_key *key, const char *text, struct error *error)
 {
@@ -51,7 +38,7 @@ static int take(void *context, const struct config_key *key, const char *text, s
     char real[PATH_MAX];
     const char *base = "", *home = getenv("HOME");
     if (key->kind == KIND_URLS)
-        return text ? add_servers(&settings->servers, text, error) : 0;
+        return text ? url_add_servers(&settings->servers, text, error) : 0;
     if (!text[0])
         return error_set(error, -EINVAL, "use the path of a file");
     if (home && !strncmp(text, "~/", 2))
@@ -114,37 +101,64 @@ static int use_credentials(const struct settings *settings, struct options *opti
     return 0;
 }
 
+/* The clients for Python and TypeScript read the same two variables. *ret_name is the one in use. */
+static int read_variables(struct options *options, const char **ret_name, struct error *error)
+{
+    const char *plural = getenv("CONURE_SERVERS"), *singular = environment_get("server");
+    struct url_servers other;
+    struct error reason = {""};
+    if (!plural && !singular)
+        return 0;
+    *ret_name = plural ? "CONURE_SERVERS" : "CONURE_SERVER";
+    if (url_parse_servers(plural ? plural : singular, &options->servers, &reason))
+        return error_set(error, -EINVAL, "%s: %s", *ret_name, reason.text);
+    if (plural && singular &&
+        (url_parse_servers(singular, &other, nullptr) ||
+         !url_servers_contain(&options->servers, &other)))
+        return error_set(error, -EINVAL,
+                         "CONURE_SERVER names a server that is not in CONURE_SERVERS: unset one of "
+                         "them, or use --server");
+    options->has_servers = true;
+    if (options_want_tls(options))
+        url_prefer_https(&options->servers);
+    return 0;
+}
+
+/* An address without a scheme also stands for the file's URL with https. */
+static bool choose_servers(struct settings *settings, struct options *options)
+{
+    if (options_want_tls(options) || settings->paths[TOKEN_FILE][0] || settings->paths[CACERT][0])
+        url_prefer_https(&settings->servers);
+    struct url_servers with_https = options->servers;
+    url_prefer_https(&with_https);
+    if (!options->has_servers)
+        options->servers = settings->servers;
+    else if (url_servers_contain(&settings->servers, &with_https))
+        options->servers = with_https;
+    return url_servers_contain(&settings->servers, &options->servers);
+}
+
 /* The admin socket needs no settings, and must work when they are broken. */
 int settings_apply(struct options *options, struct error *error)
 {
     static struct settings settings; /* the options point into it */
     const struct config_reader reader = {keys, take, &settings, .has_single_items = true};
+    const char *variable = nullptr;
     memset(&settings, 0, sizeof(settings));
-    if (options->servers.socket[0] || !find_file(options->settings, settings.file))
+    if (options->servers.socket[0])
         return 0;
-    int code = config_read_file(&reader, settings.file, error);
+    int code = options->has_servers ? 0 : read_variables(options, &variable, error);
+    if (code || !find_file(options->settings, settings.file))
+        return code;
+    code = config_read_file(&reader, settings.file, error);
     if (code)
         return code;
     if (!settings.servers.count)
         return error_set(error, -EINVAL, "%s: the key server is missing", settings.file);
-    if (!options->has_servers)
-        options->servers = settings.servers;
-    options->has_servers = true;
-    if (url_servers_contain(&settings.servers, &options->servers))
+    if (choose_servers(&settings, options))
         return use_credentials(&settings, options, error);
-    if (options_contain(options->given, "--settings") &&
-        !options_contain(options->given, "--server"))
-        return error_set(error, -EINVAL, "CONURE_SERVER names a server that is not in %s: unset it",
+    if (variable && options_contain(options->given, "--settings"))
+        return error_set(error, -EINVAL, "%s names a server that is not in %s: unset it", variable,
                          settings.file);
     return 0;
-}
-
-/* The shell must not follow the variable of the client files: a script that has always written to
- * localhost would then write to another cluster. */
-void settings_warn_of_default(const struct options *options)
-{
-    if (!options->has_servers && !options->servers.socket[0] && environment_get("servers"))
-        fprintf(stderr,
-                "conure-repl: warning: the shell ignores CONURE_SERVERS, and uses " DEFAULT_SERVER
-                ": set CONURE_SERVER or CONURE_SETTINGS, or use --server\n");
 }

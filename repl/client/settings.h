@@ -4,7 +4,6 @@
 
 #include "repl/client/options.h"
 
-/* Completes the options of the command line. -EINVAL or another negative errno, with a line. */
+/* Completes the options of the command line from the variables with the servers, and from the file.
+ * -EINVAL or another negative errno, with a line. */
 int settings_apply(struct options *options, struct error *error);
-/* Prints a warning if the shell will use its default server although CONURE_SERVERS is set. */
-void settings_warn_of_default(const struct options *options);

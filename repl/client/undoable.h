@@ -1,5 +1,5 @@
 /* Checks, before the first write of a command, whether the history can keep what the command replaces
- * or deletes. If that is in doubt, it prints a warning, and asks whether to go on (question.h).
+ * or deletes. If not, it prints a warning, and asks whether to go on (question.h). --yes skips the check.
  * httpd/console/core/undoable.js has the same rule for the warning.
  *
  * The functions return an exit code after an error was printed. Nothing must be written then. */

@@ -1,6 +1,7 @@
 #include "repl/client/url.h"
 
 #include "common/config/moment.h"
+#include "common/config/value.h"
 #include "common/datadir.h"
 
 #include <curl/curl.h>
@@ -14,15 +15,11 @@
 
 void url_append_encoded(struct buffer *into, const char *bytes, size_t length)
 {
-    static const char digits[] = "0123456789ABCDEF";
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~";
-    for (size_t i = 0; i < length; i++) {
-        unsigned char byte = (unsigned char)bytes[i];
-        char coded[3] = {'%', digits[byte >> 4], digits[byte & 15]};
-        bool is_plain = byte && strchr(plain, byte);
-        buffer_append(into, is_plain ? &bytes[i] : coded, is_plain ? 1 : 3);
-    }
+    char *text = curl_easy_escape(nullptr, length ? bytes : "", (int)length);
+    if (!text)
+        memory_fail(length);
+    buffer_append(into, text, strlen(text));
+    curl_free(text);
 }
 
 void url_append_parameter(struct buffer *into, const char *name, const char *value)
@@ -73,47 +70,78 @@ static int url_text(CURLU *url, bool allow_query, char *into, size_t into_bytes)
     return code;
 }
 
-static int url_parse_server(const char *text, char into[LIMIT_URL_BYTES_MAX])
+/* libcurl resolves the names below localhost by itself. */
+static bool url_is_local(CURLU *url)
 {
-    char whole[LIMIT_URL_BYTES_MAX + 32];
-    const char *scheme = strstr(text, "://") ? "" : "http://";
-    const char *host = text[0] == ':' ? "localhost" : "";
-    if (!text[0] || strlen(text) >= LIMIT_URL_BYTES_MAX)
+    char *host = nullptr;
+    bool is_local = !curl_url_get(url, CURLUPART_HOST, &host, 0) &&
+                    (config_is_loopback(host) || !fnmatch("*.localhost", host, 0) ||
+                     !strcmp(host, "[::1]") || !strcmp(host, "0.0.0.0"));
+    curl_free(host);
+    return is_local;
+}
+
+/* Adds one server. Its URL leaves space for the s of https. */
+static int url_add_server(struct url_servers *servers, const char *text, size_t length)
+{
+    char whole[LIMIT_URL_BYTES_MAX + 32], *into = servers->urls[servers->count];
+    bool has_scheme = memmem(text, length, "://", 3);
+    if (!length)
         return -EINVAL;
-    snprintf(whole, sizeof(whole), "%s%s%s", scheme, host, text);
+    snprintf(whole, sizeof(whole), "%s%s%.*s", has_scheme ? "" : "http://",
+             text[0] == ':' ? "localhost" : "", (int)length, text);
     CURLU *url = curl_url();
     int code = -EINVAL;
     if (url && !curl_url_set(url, CURLUPART_URL, whole, 0))
-        code = url_text(url, false, into, LIMIT_URL_BYTES_MAX);
+        code = url_text(url, false, into, LIMIT_URL_BYTES_MAX - !has_scheme);
+    if (!code)
+        servers->may_be_https[servers->count++] = !has_scheme && !url_is_local(url);
     curl_url_cleanup(url);
     for (size_t end = code ? 0 : strlen(into); end > 0 && into[end - 1] == '/'; end--)
         into[end - 1] = '\0';
     return code;
 }
 
+int url_add_servers(struct url_servers *servers, const char *text, struct error *error)
+{
+    do {
+        const char *name = text + strspn(text, " ");
+        size_t length = strcspn(name, ",");
+        text = name + length;
+        while (length && name[length - 1] == ' ')
+            length--;
+        if (servers->count == REPL_SERVERS_MAX)
+            return error_set(error, -EINVAL, "at most %u servers are allowed", REPL_SERVERS_MAX);
+        if (length >= LIMIT_URL_BYTES_MAX)
+            return error_set(error, -EINVAL, "a URL may have at most %zu bytes",
+                             (size_t)LIMIT_URL_BYTES_MAX - 1);
+        if (url_add_server(servers, name, length))
+            return error_set(error, -EINVAL,
+                             "invalid server \"%.*s\": use http://host:port, host:port or :port",
+                             (int)length, name);
+    } while (*text++);
+    return 0;
+}
+
 int url_parse_servers(const char *text, struct url_servers *ret_servers, struct error *error)
 {
-    struct url_servers servers = {.count = 0};
-    for (;;) {
-        char one[LIMIT_URL_BYTES_MAX];
-        size_t length = strcspn(text, ",");
-        if (servers.count == REPL_SERVERS_MAX)
-            return error_set(error, -EINVAL, "at most %u servers are allowed", REPL_SERVERS_MAX);
-        if (length >= sizeof(one))
-            return error_set(error, -EINVAL, "a URL may have at most %zu bytes", sizeof(one) - 1);
-        memcpy(one, text, length);
-        one[length] = '\0';
-        if (url_parse_server(one, servers.urls[servers.count]))
-            return error_set(error, -EINVAL,
-                             "invalid server \"%s\": use http://host:port, host:port or :port",
-                             one);
-        servers.count++;
-        if (!text[length])
-            break;
-        text += length + 1;
+    struct url_servers servers = {};
+    int code = url_add_servers(&servers, text, error);
+    if (!code)
+        *ret_servers = servers;
+    return code;
+}
+
+void url_prefer_https(struct url_servers *servers)
+{
+    for (unsigned i = 0; i < servers->count; i++) {
+        char *colon = servers->urls[i] + strlen("http");
+        if (!servers->may_be_https[i])
+            continue;
+        memmove(colon + 1, colon, strlen(colon) + 1);
+        *colon = 's';
+        servers->may_be_https[i] = false;
     }
-    *ret_servers = servers;
-    return 0;
 }
 
 bool url_servers_contain(const struct url_servers *all, const struct url_servers *some)

@@ -21,6 +21,8 @@ void url_append_moment(struct buffer *into, const char *name, const char *text);
 
 struct url_servers {
     char urls[REPL_SERVERS_MAX][LIMIT_URL_BYTES_MAX]; /* without a slash at the end */
+    bool may_be_https
+        [REPL_SERVERS_MAX]; /* it is on another machine, and was given without a scheme */
     unsigned count;
     char socket[URL_SOCKET_BYTES]; /* the Unix socket of the only server; "": the URLs are used */
     bool is_missing;               /* the path that url_use_socket got did not exist yet */
@@ -29,6 +31,10 @@ struct url_servers {
 /* Parses "URL[,URL...]". The scheme defaults to http and the host to localhost, so host:port and
  * :port are valid. -EINVAL with what is allowed. */
 int url_parse_servers(const char *text, struct url_servers *ret_servers, struct error *error);
+/* The same, but the servers are added to those that are there. */
+int url_add_servers(struct url_servers *servers, const char *text, struct error *error);
+/* Changes the default scheme to https for the servers on other machines. */
+void url_prefer_https(struct url_servers *servers);
 
 /* Whether each of `some` is among `all`. A Unix socket never is. */
 bool url_servers_contain(const struct url_servers *all, const struct url_servers *some);

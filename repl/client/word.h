@@ -20,7 +20,7 @@ struct word {
     const char *bytes; /* followed by a NUL, and may contain others */
     size_t length;
     bool quoted;          /* contains a quote or an escape, so it cannot be an option */
-    bool is_damaged_json; /* begins like JSON but is not valid, so its quotes were removed */
+    bool is_damaged_json; /* begins like JSON but is not valid, so it has lost its quotes */
 };
 
 /* Zero-initialised it is empty. It can be reused for the next line. */

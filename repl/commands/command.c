@@ -29,7 +29,7 @@ static const struct command table[] = {
      "--at --stale --prefix " FORMATS, 1, 1, command_get, true},
     {"delete", "KEY [--prefix]",
      "delete a key if it exists; with --prefix, delete all keys that begin with KEY",
-     "--prefix --if-exists --if-revision --yes --json", 1, 1, command_delete, true, true},
+     "--prefix --if-exists --if-revision --dry-run --yes --json", 1, 1, command_delete, true, true},
     {"copy", "FROM TO",
      "copy a key, including its TTL or lease; with --prefix, copy all keys that begin with FROM",
      "--prefix --overwrite --dry-run --json", 2, 2, command_copy, true, true},
@@ -51,14 +51,16 @@ static const struct command table[] = {
     {"import", "[FILE]",
      "store keys from a JSON, YAML, .env, properties or CSV file, or from an export of "
      "ConureDB, etcd or Consul",
-     "--format --prefix --dry-run --if-absent --csv --json", 0, 1, command_import, false, true},
+     "--format --encoding --prefix --dry-run --if-absent --yes --csv --json", 0, 1, command_import,
+     false, true},
     {"push", "DIR PREFIX", "store the files of a folder as keys, and show what has changed",
      "--delete --exclude --no-diff --dry-run --json", 2, 2, command_push, true, true},
     {"pull", "PREFIX DIR [-- COMMAND ...]", "write keys as files, and then run a command",
-     "--watch --delete --at --check --command-timeout --retries --json", 2, REPL_WORDS_MAX,
-     command_pull, true},
+     "--watch --delete --allow-empty --at --check --command-timeout --retries --json", 2,
+     REPL_WORDS_MAX, command_pull, true},
     {"env", "PREFIX -- COMMAND ...", "run a program with keys as environment variables",
-     "--watch --allow --require-keys", 2, REPL_WORDS_MAX, command_env, true},
+     "--watch --allow --exclude --allow-empty --require-keys", 2, REPL_WORDS_MAX, command_env,
+     true},
     {"log", "KEY",
      "list the versions of a key and their authors; with --prefix, list the changes to many keys",
      "--stale --limit --authors --prefix --glob --deleted --author --since " FORMATS, 0, 1,
@@ -119,7 +121,7 @@ static const struct command table[] = {
      "--json", 0, 0, command_change, false, true},
     {"finish-upgrade", "",
      "enable all features of this release after an upgrade; you cannot downgrade afterwards",
-     "--json", 0, 0, command_change, false, true},
+     "--yes --json", 0, 0, command_change, false, true},
     {"help", "[COMMAND]",
      "list the commands, or the options of one command; \"help options\" lists all options, "
      "and \"help variables\" lists the environment variables",
@@ -326,10 +328,10 @@ static int run_words(struct session *session)
         return EXIT_CODE_OK;
     for (unsigned i = 0; i < count; i++)
         if (words[i].is_damaged_json)
-            (void)session_fail(session, NULL, EXIT_CODE_OK,
-                               "warning: quotes were removed from %.60s, which was not typed as "
-                               "valid JSON; within '...', they are kept",
-                               words[i].bytes);
+            return session_fail(session, nullptr, EXIT_CODE_USAGE,
+                                "the operand that begins with %c is not valid JSON, and would lose "
+                                "its quotes: correct it, or put it in '...' to keep it as it is",
+                                words[i].bytes[0]);
     struct invocation invocation = {
         .session = session, .options = &options, .words = words, .words_count = count};
     return command_run(&invocation);

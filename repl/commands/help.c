@@ -24,7 +24,7 @@ static const struct meaning {
     {"--ttl", "put", "delete the key after this time, unless it is written again (default: never)"},
     {"--ttl", "lock elect",
      "if this client dies, the lock is released after this time (default 10s)"},
-    {"--prefix", "scan watch du export locks", "has no effect: the operand is always a prefix"},
+    {"--prefix", "scan watch du export locks", "optional, because the operand is always a prefix"},
     {"--prefix", "import", "store the keys in a folder, as in \"--prefix app/\""},
     {"--author", "revert",
      "restore only keys whose last change was made by this client, such as token:alice; "
@@ -36,9 +36,13 @@ static const struct meaning {
     {"--yes", "token",
      "delete the token named \"salvage\" without asking, even if clients then have full "
      "access without a token"},
+    {"--yes", "import",
+     "import the file even if its reading is in doubt, or something in it is lost"},
+    {"--yes", "finish-upgrade", "go on even if all members run an older release than the shell"},
     {"--raw", "scan watch log revert", "print values unchanged, without escaping any bytes"},
     {"--delete", "push", "also delete the keys under PREFIX for which DIR contains no file"},
     {"--delete", "pull", "also delete the files in DIR for which no key exists"},
+    {"--exclude", "env", "leave out the keys whose path below PREFIX matches a pattern"},
     {"--watch", "env", "restart the program when its variables change"},
 };
 
@@ -46,7 +50,8 @@ static const struct variable {
     const char *name, *help;
 } variables[] = {
     {"CONURE_SETTINGS", "the default for --settings"},
-    {"CONURE_SERVER", "the default for --server"},
+    {"CONURE_SERVERS", "the default for --server"},
+    {"CONURE_SERVER", "the same; if both are set, CONURE_SERVERS must include these servers"},
     {"CONURE_TOKEN", "the access token, unless --token-file is given"},
     {"CONURE_CACERT", "the default for --cacert"},
     {"CONURE_CLIENT_CERT", "the default for --cert"},

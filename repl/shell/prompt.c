@@ -156,8 +156,6 @@ static bool prompt_run_line(struct prompt *prompt)
     struct buffer line = {0};
     int count = 0;
     interrupt_requested = 0;
-    prompt->session->is_typed_ahead =
-        poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0;
     const wchar_t *characters = el_wgets(prompt->editor, &count);
     if (!characters || count <= 0) {
         (void)putchar('\n');

@@ -254,8 +254,11 @@ static int post(const struct invocation *invocation)
 int command_change(const struct invocation *invocation)
 {
     struct buffer text = {0};
+    bool is_upgrade = word_is(&invocation->words[0], "finish-upgrade");
+    if (is_upgrade && upgrade_confirm(invocation))
+        return EXIT_CODE_FAILURE;
     int exit_code = post(invocation);
-    if (word_is(&invocation->words[0], "finish-upgrade"))
+    if (is_upgrade)
         exit_code = upgrade_check(invocation, exit_code);
     if (exit_code)
         return exit_code;

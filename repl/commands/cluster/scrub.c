@@ -43,7 +43,7 @@ static int show(const struct invocation *invocation, const cJSON *report, const 
     return print_result(invocation, &text);
 }
 
-/* A server of an earlier release has no figure, and no server has one while it checks its log. */
+/* A server has no figure while it checks its log. */
 static void show_progress(const struct invocation *invocation, const struct url_servers *server,
                           const char *node)
 {

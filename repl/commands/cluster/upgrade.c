@@ -1,5 +1,6 @@
 #include "repl/commands/cluster/upgrade.h"
 
+#include "repl/client/question.h"
 #include "repl/client/request.h"
 
 #include <string.h>
@@ -30,17 +31,24 @@ static const char *version_of(const cJSON *member, cJSON *const statuses[SOURCES
     return json_get_text(member, "version");
 }
 
-static int judge(const struct invocation *invocation, int exit_code, cJSON *const statuses[SOURCES],
-                 const cJSON *members)
+static const char *newest_version(cJSON *const statuses[SOURCES], const cJSON *members)
 {
     const cJSON *member;
     const char *newest = "";
-    bool is_refused = exit_code != EXIT_CODE_OK;
     cJSON_ArrayForEach(member, members)
     {
         if (strverscmp(version_of(member, statuses), newest) > 0)
             newest = version_of(member, statuses);
     }
+    return newest;
+}
+
+static int judge(const struct invocation *invocation, int exit_code, cJSON *const statuses[SOURCES],
+                 const cJSON *members)
+{
+    const cJSON *member;
+    const char *newest = newest_version(statuses, members);
+    bool is_refused = exit_code != EXIT_CODE_OK;
     for (unsigned i = 0; i < SOURCES; i++)
         if (cJSON_IsTrue(json_get(statuses[i], "upgrade_finished")) &&
             strverscmp(json_get_text(statuses[i], "version"), newest) >= 0)
@@ -54,10 +62,23 @@ static int judge(const struct invocation *invocation, int exit_code, cJSON *cons
         else if (is_refused && cJSON_IsFalse(json_get(member, "reachable")))
             (void)FAIL(invocation, exit_code, "%s cannot be reached", id);
     }
-    if (!exit_code && newest[0] && strverscmp(newest, CONURE_VERSION) < 0)
-        WARN(invocation,
-             "the members run %s, so this has finished only the upgrade to that release", newest);
     return exit_code;
+}
+
+int upgrade_confirm(const struct invocation *invocation)
+{
+    cJSON *statuses[SOURCES] = {fetch(invocation, nullptr, "/status")};
+    const char *own = json_get_text(statuses[ASKED], "version");
+    bool is_older = own[0] && strverscmp(own, CONURE_VERSION) < 0;
+    cJSON *nodes = is_older ? fetch(invocation, nullptr, "/nodes") : nullptr;
+    const char *newest = newest_version(statuses, json_get(nodes, "members"));
+    is_older = is_older && strverscmp(newest, CONURE_VERSION) < 0;
+    if (is_older)
+        WARN(invocation, "the members run %s, so this finishes only the upgrade to that release",
+             newest[0] ? newest : own);
+    cJSON_Delete(statuses[ASKED]);
+    cJSON_Delete(nodes);
+    return is_older ? question_ask(invocation) : EXIT_CODE_OK;
 }
 
 int upgrade_check(const struct invocation *invocation, int exit_code)

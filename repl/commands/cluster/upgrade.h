@@ -4,6 +4,8 @@
 
 #include "repl/client/session.h"
 
+/* Asks whether to go on if all members run an older release than the shell. Returns an exit code. */
+int upgrade_confirm(const struct invocation *invocation);
 /* Takes the exit code of POST /finish-upgrade, names the members that prevent the upgrade from being
  * finished, and returns the exit code of the command. */
 int upgrade_check(const struct invocation *invocation, int exit_code);

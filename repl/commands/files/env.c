@@ -18,12 +18,12 @@ static int make_variables(const struct follower *follower, struct env_variables 
 {
     if (!env_variables_make(follower, ret_variables))
         return EXIT_CODE_FAILURE;
-    if (ret_variables->text.length || !follower->invocation->options->require_keys)
+    if (ret_variables->text.length || follower->invocation->options->allows_empty)
         return EXIT_CODE_OK;
     env_variables_free(ret_variables);
     return FAIL(follower->invocation, follower->keys ? EXIT_CODE_FAILURE : EXIT_NOT_FOUND,
-                "no %skey begins with \"%s\"", follower->keys ? "usable " : "",
-                (const char *)follower->prefix.bytes);
+                "no %skey begins with \"%s\"; to run the program anyway, add --allow-empty",
+                follower->keys ? "usable " : "", (const char *)follower->prefix.bytes);
 }
 
 /* Waits for an environment that differs and is valid. False: the program has ended, or is to end. */
@@ -62,9 +62,6 @@ static int supervise(struct follower *follower, struct env_variables *variables)
 static int run(struct follower *follower, struct env_variables *variables)
 {
     const struct invocation *invocation = follower->invocation;
-    if (!follower->keys)
-        (void)FAIL(invocation, 0, "no key begins with \"%s\"",
-                   (const char *)follower->prefix.bytes);
     if (!invocation->options->watch && !invocation->session->stdin_is_commands)
         child_exec(invocation, COMMAND_WORD, variables->all);
     child_catch(CHILD_SERVICE);
@@ -79,8 +76,8 @@ int command_env(const struct invocation *invocation)
     const struct word *word = &invocation->words[1];
     struct env_variables variables = {0};
     struct buffer prefix = {0};
-    if (invocation->options->require_keys && !word->length)
-        return FAIL(invocation, EXIT_CODE_USAGE, "the prefix is empty: name one, such as app/");
+    if (!word->length && !invocation->options->allows_empty)
+        return FAIL(invocation, EXIT_CODE_USAGE, FOLLOWER_EMPTY_PREFIX);
     folder_path_append_prefix((struct bytes){(const uint8_t *)word->bytes, word->length}, &prefix);
     struct follower follower = {.invocation = invocation,
                                 .prefix = {prefix.bytes, prefix.length},

@@ -1,6 +1,7 @@
 #include "repl/commands/files/env_variables.h"
 
 #include "common/text.h"
+#include "repl/commands/files/exclude.h"
 
 #include <fnmatch.h>
 #include <limits.h>
@@ -72,34 +73,41 @@ static bool is_protected(const char *name)
 
 #define NAMES_PER_KEY_MAX 2u
 
-/* Returns how many variables the key sets: one in upper case, and one more if --allow has its spelling. */
-static size_t name_key(const struct follower *follower, struct follower_pair pair,
-                       struct variable into[static NAMES_PER_KEY_MAX])
+/* Adds the variables that the key sets: one in upper case, and one more if --allow has its spelling. False
+ * after an error was printed. */
+static bool name_key(const struct follower *follower, struct follower_pair pair,
+                     struct variable *variables, size_t *count)
 {
     const struct options *options = follower->invocation->options;
     struct bytes key = pair.key;
     size_t skipped = key.length < follower->prefix.length ? key.length : follower->prefix.length;
-    size_t count = 0;
+    struct bytes path = {key.bytes + skipped, key.length - skipped};
     char reason[ERROR_TEXT_BYTES];
-    const char *spelled = (const char *)key.bytes + skipped;
-    char *name = name_of(spelled, key.length - skipped);
+    const char *spelled = (const char *)path.bytes;
+    if (exclude_covers(options, path))
+        return true;
+    char *name = name_of(spelled, path.length);
     if (!name) {
         follower_refuse(follower, key,
-                        "left out: a name consists of letters, digits and _ / - . and does not "
-                        "begin with a digit");
-        return 0;
+                        "a variable's name consists of letters, digits and _ / - . and does not "
+                        "begin with a digit: rename the key, or leave it out with --exclude");
+        return false;
     }
-    if (strcmp(name, spelled) != 0 && is_allowed(options, spelled))
-        into[count++] = (struct variable){memory_copy_string(spelled), pair};
+    bool keeps_spelling = strcmp(name, spelled) != 0 && is_allowed(options, spelled);
+    if (keeps_spelling)
+        variables[(*count)++] = (struct variable){memory_copy_string(spelled), pair};
     if (is_allowed(options, name) || !is_protected(name)) {
-        into[count++] = (struct variable){name, pair};
-        return count;
+        variables[(*count)++] = (struct variable){name, pair};
+        return true;
     }
-    snprintf(reason, sizeof(reason), "left out: the name is protected; use --allow %.200s", name);
-    if (!count)
+    snprintf(reason, sizeof(reason),
+             "the variable is protected: pass it with --allow %.200s, or leave the key out with "
+             "--exclude",
+             name);
+    if (!keeps_spelling)
         follower_refuse(follower, key, reason);
     free(name);
-    return count;
+    return keeps_spelling;
 }
 
 static int compare_variables(const void *a, const void *b)
@@ -207,7 +215,7 @@ bool env_variables_make(const struct follower *follower, struct env_variables *r
     size_t count = 0;
     bool is_valid = true;
     for (size_t at = 0; follower_read(follower, &at, &pair);)
-        count += name_key(follower, pair, variables + count);
+        is_valid &= name_key(follower, pair, variables, &count);
     qsort(variables, count, sizeof(*variables), compare_variables);
     for (size_t i = 0; i < count; i++)
         if (!append_variable(follower, &variables[i], i ? &variables[i - 1] : NULL, &made.text))

@@ -10,9 +10,9 @@ struct env_variables {
     char **all;         /* these and the inherited ones, for execve */
 };
 
-/* Keys without a valid name, and those with a protected name that --allow does not list, are reported
- * and left out. False after an error was printed: two keys have one name, or a program cannot receive
- * a value. */
+/* Leaves out only the keys that --exclude matches. False after an error was printed: a key has no valid
+ * name, or a protected one that --allow does not list; two keys have one name; or a program cannot
+ * receive a value. */
 bool env_variables_make(const struct follower *follower, struct env_variables *ret_variables);
 /* True if a key with this name below the prefix becomes a variable with the same name and value. */
 bool env_variables_is_unchanged(struct bytes name, struct bytes value);

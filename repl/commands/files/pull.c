@@ -158,7 +158,7 @@ static int complete(struct pull *pull)
     return command_code ? command_code : exit_code;
 }
 
-/* An empty prefix at the start is more likely a mistake than a request to empty the folder. */
+/* A prefix without keys is more likely a mistake than a request to empty the folder. */
 static int apply(struct pull *pull)
 {
     const struct invocation *invocation = pull->invocation;
@@ -166,10 +166,10 @@ static int apply(struct pull *pull)
     if (!choose_files(pull))
         return FAIL(invocation, EXIT_CODE_FAILURE, "revision %" PRIu64 " was not written",
                     follower->revision);
-    if (!pull->count && !pull->has_completed)
+    if (!pull->count && !invocation->options->allows_empty)
         return FAIL(invocation, follower->keys ? EXIT_CODE_FAILURE : EXIT_NOT_FOUND,
-                    "no %skey begins with \"%s\"; %s", follower->keys ? "usable " : "",
-                    (const char *)follower->prefix.bytes,
+                    "no %skey begins with \"%s\"; %s (to accept that, add --allow-empty)",
+                    follower->keys ? "usable " : "", (const char *)follower->prefix.bytes,
                     follower->is_patient ? "waiting for keys" : "nothing was changed");
     int exit_code = write_files(pull);
     if (!exit_code)
@@ -217,6 +217,8 @@ int command_pull(const struct invocation *invocation)
                     "because DIR still has the old ones; put the command in single quotes");
     if (options->watch && options->at)
         return FAIL(invocation, EXIT_CODE_USAGE, "--at cannot be combined with --watch");
+    if (!words[1].length && !options->allows_empty)
+        return FAIL(invocation, EXIT_CODE_USAGE, FOLLOWER_EMPTY_PREFIX);
     if (!words[2].length || strlen(words[2].bytes) != words[2].length)
         return FAIL(invocation, EXIT_CODE_USAGE, "the folder's name is empty or has a NUL byte");
     folder_path_append_prefix((struct bytes){(const uint8_t *)words[1].bytes, words[1].length},

@@ -1,11 +1,11 @@
 #include "repl/commands/files/push_files.h"
 
+#include "repl/commands/files/exclude.h"
 #include "repl/commands/files/folder_path.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,45 +33,18 @@ struct ancestor {
 
 /* ---- exclusions ---- */
 
-static const char *last_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
-
-/* A pattern with a slash before its end is for the whole path, any other for the last name. */
-static bool matches(const char *given, const char *path)
-{
-    char *pattern = memory_copy_string(given);
-    for (size_t end = strlen(pattern); end && pattern[end - 1] == '/';)
-        pattern[--end] = '\0';
-    const char *rest = pattern + (strncmp(pattern, "./", 2) ? 0 : 1);
-    bool is_match = !fnmatch(rest + strspn(rest, "/"),
-                             strchr(pattern, '/') ? path : last_name(path), FNM_PATHNAME);
-    free(pattern);
-    return is_match;
-}
-
-static bool is_excluded(const struct options *options, const char *path)
-{
-    for (unsigned i = 0; i < options->excluded.count; i++)
-        if (matches(options->excluded.names[i], path))
-            return true;
-    return false;
-}
-
 bool push_files_ignores(const struct options *options, struct bytes path)
 {
-    char part[LIMIT_KEY_BYTES_CAP + 1];
-    for (size_t end = 1; end <= path.length; end++) {
-        if (end < path.length && path.bytes[end] != '/')
+    char name[LIMIT_KEY_BYTES_CAP + 1];
+    for (size_t begin = 0, end = 0; end < path.length; end++) {
+        if (path.bytes[end] != '/')
             continue;
-        snprintf(part, sizeof(part), "%.*s", (int)end, (const char *)path.bytes);
-        if (is_excluded(options, part) ||
-            (end < path.length && folder_path_is_of_system(last_name(part))))
+        snprintf(name, sizeof(name), "%.*s", (int)(end - begin), (const char *)path.bytes + begin);
+        if (folder_path_is_of_system(name))
             return true;
+        begin = end + 1;
     }
-    return false;
+    return exclude_covers(options, path);
 }
 
 /* While a file has unsaved changes, Emacs has a link beside it that leads to nothing. */
@@ -182,7 +155,7 @@ static void visit(struct walk *walk, const struct ancestor *folder, const char *
     size_t length = walk->path.length;
     buffer_printf(&walk->path, "%s%s", length > walk->path_begin ? "/" : "", name);
     const char *path = path_of(walk), *why;
-    if (!is_excluded(walk->plan->invocation->options, path + walk->path_begin)) {
+    if (!exclude_matches(walk->plan->invocation->options, path + walk->path_begin)) {
         if (is_skipped(path, name))
             plan_report(walk->plan, EXIT_CODE_OK, buffer_bytes(&walk->path), "skipped");
         else if ((why = read_entry(walk, folder)))

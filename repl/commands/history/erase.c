@@ -1,3 +1,4 @@
+#include "repl/client/question.h"
 #include "repl/client/request.h"
 #include "repl/commands/functions.h"
 
@@ -7,10 +8,11 @@ int command_erase_history(const struct invocation *invocation)
                                      .path = "/history?until=",
                                      .operand = invocation->words[1],
                                      .is_write = true};
-    if (!invocation->options->yes)
-        return FAIL(invocation, EXIT_CODE_USAGE,
-                    "this erases the earlier values of all keys, so that their changes can no "
-                    "longer be undone. To go on, add --yes");
-    int exit_code = request_run(invocation, &request);
+    if (!question_is_settled(invocation))
+        WARN(invocation, "this erases the earlier values of all keys, so that their changes can no "
+                         "longer be undone");
+    int exit_code = question_ask(invocation);
+    if (!exit_code)
+        exit_code = request_run(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }

@@ -237,9 +237,11 @@ static int log_request_changes(struct log *log)
     int exit_code = changes_find_revision(invocation, changes.prefix, NULL, &changes.until, NULL);
     if (!exit_code && moment)
         exit_code = changes_find_revision(invocation, changes.prefix, moment, &since, &oldest);
-    if (oldest)
-        (void)FAIL(invocation, EXIT_CODE_OK, "the history begins later, at revision %" PRIu64,
-                   oldest);
+    if (oldest > 1) /* before revision 1, nothing has changed */
+        exit_code = FAIL(invocation, EXIT_CODE_FAILURE,
+                         "the history begins later, at revision %" PRIu64
+                         "; to list what it has, use --limit N instead of --since",
+                         oldest);
     if (!exit_code)
         exit_code = log_search(log, &changes, since);
     buffer_free(&prefix);
@@ -268,15 +270,18 @@ int command_log(const struct invocation *invocation)
         return FAIL(invocation, EXIT_CODE_USAGE, "--since needs --prefix or --glob");
     log_open(&log, invocation, limit < REPL_LOG_VERSIONS_MAX ? limit : REPL_LOG_VERSIONS_MAX);
     int exit_code = has_many ? log_request_changes(&log) : log_request(&log);
+    bool is_cut = has_many && log.count > log.versions_max && options->limit != log.versions_max;
+    if (!exit_code && is_cut && limit >= REPL_LOG_VERSIONS_MAX)
+        exit_code = FAIL(invocation, EXIT_CODE_FAILURE,
+                         "there are more than %" PRIu64 " changes: name fewer keys, or filter with "
+                         "--deleted or --author; --limit %" PRIu64 " shows only the newest",
+                         log.versions_max, log.versions_max);
     if (!exit_code)
         exit_code = log_print(&log);
-    if (!exit_code && has_many && log.count > log.versions_max &&
-        options->limit != log.versions_max)
-        (void)FAIL(invocation, EXIT_CODE_OK, "there are older changes than these %" PRIu64 ": %s",
-                   log.versions_max,
-                   limit < REPL_LOG_VERSIONS_MAX ? "use --since or --limit"
-                                                 : "name fewer keys, or filter with --deleted or "
-                                                   "--author; --limit N shows only the newest N");
+    if (!exit_code && is_cut)
+        (void)FAIL(invocation, EXIT_CODE_OK,
+                   "there are older changes than these %" PRIu64 ": use --since or --limit",
+                   log.versions_max);
     log_close(&log);
     return exit_code;
 }

@@ -2,6 +2,7 @@
 
 #include "common/config/moment.h"
 #include "common/json_bytes.h"
+#include "repl/client/question.h"
 #include "repl/client/request.h"
 #include "repl/client/undoable.h"
 #include "repl/commands/history/diff.h"
@@ -151,8 +152,8 @@ static int restore(const struct invocation *invocation, const struct version *ve
     return exit_code ? exit_code : print_ok(invocation);
 }
 
-/* The plan only serves the notes, so its failure does not prevent the revert. */
-static void print_notes(const struct invocation *invocation, const struct versions *versions)
+/* The plan only serves the notes. Returns an exit code, which is not 0 if the user wants no permanent key. */
+static int check_notes(const struct invocation *invocation, const struct versions *versions)
 {
     struct undo_plan plan = {.invocation = invocation,
                              .patterns = {{.text = invocation->words[1]}},
@@ -161,13 +162,15 @@ static void print_notes(const struct invocation *invocation, const struct versio
     int exit_code = undo_plan_make(&plan, versions->at ? versions->at : versions->before);
     invocation->session->is_muted = false;
     bool writes = !is_same(&versions->older, &versions->newer);
-    if (exit_code && writes)
+    bool may_lose_expiry = exit_code && writes && versions->older.revision[0];
+    if (may_lose_expiry)
         WARN(invocation, "cannot read the key's changes; if it has a lease or TTL, it loses that");
     if (!exit_code && writes)
-        undo_note_keys(&plan);
+        may_lose_expiry = undo_note_keys(&plan);
     if (!exit_code && versions->at)
         undo_note_moment(&plan, versions->at);
     undo_plan_free(&plan);
+    return may_lose_expiry ? question_ask(invocation) : EXIT_CODE_OK;
 }
 
 /* Without the program diff, the command does not show what it changes. */
@@ -176,8 +179,9 @@ static int show_and_restore(const struct invocation *invocation, const struct ve
     struct replaced replaced = {1, invocation->words[1].length + versions->newer.value.length};
     if (!invocation->options->json || invocation->options->dry_run)
         (void)print_difference(invocation, &versions->newer, &versions->older);
-    print_notes(invocation, versions);
-    int exit_code = versions->newer.revision[0] ? undoable_check(invocation, replaced) : 0;
+    int exit_code = check_notes(invocation, versions);
+    if (!exit_code && versions->newer.revision[0])
+        exit_code = undoable_check(invocation, replaced);
     if (exit_code || invocation->options->dry_run)
         return exit_code;
     return restore(invocation, &versions->older, &versions->newer);
@@ -205,8 +209,9 @@ static int check_literal_operands(const struct invocation *invocation)
         return FAIL(invocation, EXIT_CODE_USAGE,
                     "several patterns need --deleted, --author or --glob; nothing was "
                     "changed" WORD_QUOTES_HINT);
-    if (memchr(words[1].bytes, '*', words[1].length))
-        WARN(invocation, "* is a wildcard only with --deleted, --author or --glob");
+    if (invocation->words_count == 3 && invocation->options->at)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "use either REVISION or --at; nothing was changed");
     return EXIT_CODE_OK;
 }
 
@@ -218,9 +223,6 @@ int command_revert(const struct invocation *invocation)
         return EXIT_CODE_USAGE;
     if (has_patterns || invocation->options->prefix)
         return revert_many(invocation);
-    if (invocation->words_count > 2 && invocation->options->at)
-        return FAIL(invocation, EXIT_CODE_USAGE,
-                    "use either REVISION or --at; nothing was changed");
     int exit_code = versions_fetch(invocation, &versions);
     if (!exit_code && !versions.older.revision[0] && !versions.newer.revision[0] &&
         pattern_is_likely(&invocation->words[1])) {
@@ -228,7 +230,7 @@ int command_revert(const struct invocation *invocation)
                          "no such key, then or now: for many keys, add --deleted, --author, "
                          "--glob or --prefix");
     } else if (!exit_code && is_same(&versions.older, &versions.newer)) {
-        print_notes(invocation, &versions);
+        (void)check_notes(invocation, &versions);
         exit_code = FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
     } else if (!exit_code) {
         exit_code = show_and_restore(invocation, &versions);

@@ -8,6 +8,7 @@
 #include "common/json_bytes.h"
 #include "common/progress.h"
 #include "repl/client/listing.h"
+#include "repl/client/question.h"
 #include "repl/client/undoable.h"
 #include "repl/commands/history/undo_notes.h"
 
@@ -80,11 +81,12 @@ static int skip_key(struct undo *undo, const struct undo_key *key)
     const struct skip *skip = &skips[key->verdict];
     struct buffer reason = {0};
     undo->skipped++;
+    undo->has_conflict |= skip->is_conflict;
     if (!undo->has_patterns)
         return EXIT_CODE_OK;
     bool keeps_wrong_value = key->verdict == UNDO_LEASE_ENDED && key->change.revision;
     bool was_permanent = key->verdict == UNDO_EXPIRED && !key->change.lease;
-    undo->has_conflict |= skip->is_conflict || keeps_wrong_value || was_permanent;
+    undo->has_conflict |= keeps_wrong_value || was_permanent;
     buffer_printf(&reason, "%s%s", skip->reason, skip->names_author ? key->author : "");
     int exit_code = print_line(undo, "skip", key, "reason", &reason);
     buffer_free(&reason);
@@ -265,11 +267,15 @@ static int run(struct undo *undo, const char *at)
     int exit_code = undo_plan_make(&undo->plan, at);
     if (!exit_code && undo->has_patterns)
         exit_code = check_patterns(&undo->plan);
+    else if (!exit_code && !undo->plan.count && strchr(invocation->words[1].bytes, '*'))
+        exit_code = FAIL(invocation, EXIT_NOT_FOUND,
+                         "no key with this prefix was changed; * is a wildcard only with "
+                         "--deleted, --author or --glob");
     if (!exit_code)
         exit_code = print_plan(undo);
     if (exit_code)
         return exit_code;
-    undo_note_keys(&undo->plan);
+    bool loses_expiry = undo_note_keys(&undo->plan);
     undo_note_moment(&undo->plan, at);
     if (!fill_batch(undo, 0, &end))
         return FAIL(invocation, EXIT_CODE_OK, "nothing to do: %s",
@@ -277,6 +283,8 @@ static int run(struct undo *undo, const char *at)
                     : undo->skipped     ? "only skipped keys remain"
                                         : "the keys have been restored");
     exit_code = announce(undo);
+    if (!exit_code && loses_expiry)
+        exit_code = question_ask(invocation);
     if (!exit_code)
         exit_code = check_undoable(&undo->plan);
     if (exit_code || invocation->options->dry_run)

@@ -97,22 +97,25 @@ static void note_deleters(const struct undo_plan *plan)
     free((void *)keys);
 }
 
-void undo_note_keys(const struct undo_plan *plan)
+bool undo_note_keys(const struct undo_plan *plan)
 {
     const struct options *options = plan->invocation->options;
     size_t edited = 0;
+    bool loses_expiry = false;
     for (size_t i = 0; i < plan->count; i++) {
         note_key(plan, plan->keys[i]);
+        loses_expiry |= plan->keys[i]->lost_lease != 0;
         edited += plan->keys[i]->verdict == UNDO_WRITE && plan->keys[i]->has_several_authors;
     }
     if (!options->deleted || options->author)
-        return;
+        return loses_expiry;
     if (edited)
         WARN(plan->invocation,
              "other clients changed %zu of these keys before the deletion; to restore "
              "their values, use a later moment, or name who deleted them with --author",
              edited);
     note_deleters(plan);
+    return loses_expiry;
 }
 
 /* Most revisions change none of the keys, so a revision is dated by the next one that does. */

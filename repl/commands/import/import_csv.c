@@ -130,7 +130,7 @@ static int read_row(struct import_csv *csv, struct error *error)
         (void)text_file_take(csv->file);
     return csv->has_escapes || utf8_is_valid(csv->text.bytes, csv->text.length)
                ? 0
-               : fail(csv, error, "this is not UTF-8: save the file as CSV in UTF-8");
+               : fail(csv, error, IMPORT_NOT_UTF8);
 }
 
 /* ---- entries ---- */

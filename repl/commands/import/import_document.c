@@ -55,34 +55,23 @@ static int read_text(struct import_document *document, struct text_file *file, s
                : import_document_fail(document, 1, "there is nothing in it");
 }
 
-static int decode(struct import_document *document, struct buffer *text, bool may_be_latin1)
+static int check_utf8(const struct import_document *document, const struct buffer *text)
 {
     size_t at = 0, length = 1;
     for (; at < text->length && length; at += length)
         length = utf8_length(text->bytes + at, text->length - at);
-    if (length)
-        return 0;
-    if (!may_be_latin1)
-        return import_document_fail(document, 1 + import_count_lines(text->bytes, at),
-                                    "this is not UTF-8: save the file in UTF-8");
-    struct buffer latin1 = *text;
-    *text = (struct buffer){0};
-    for (size_t i = 0; i < latin1.length; i++) {
-        length = utf8_encode(latin1.bytes[i], buffer_reserve(text, 4));
-        text->length += length;
-    }
-    buffer_free(&latin1);
-    document->is_latin1 = true;
-    return 0;
+    return length ? 0
+                  : import_document_fail(document, 1 + import_count_lines(text->bytes, at),
+                                         IMPORT_NOT_UTF8);
 }
 
 int import_document_read(struct import_document *document, struct text_file *file,
-                         import_parser *parse, bool may_be_latin1)
+                         import_parser *parse)
 {
     struct buffer text = {0};
     int code = read_text(document, file, &text);
     if (!code)
-        code = decode(document, &text, may_be_latin1);
+        code = check_utf8(document, &text);
     if (!code)
         code = parse(document, (char *)text.bytes);
     buffer_free(&text);

@@ -14,7 +14,6 @@ struct import_document {
     struct buffer names; /* struct name, in the order in which they were added */
     struct buffer bytes; /* their keys and values */
     size_t size;         /* counts towards REPL_IMPORT_DOCUMENT_BYTES_MAX */
-    bool is_latin1;
 };
 
 /* A parser adds the entries of a text, which is valid UTF-8, has only LF as its line ending, and
@@ -22,9 +21,9 @@ struct import_document {
 typedef int import_parser(struct import_document *document, char *text);
 import_parser import_parse_json, import_parse_yaml, import_parse_env, import_parse_properties;
 
-/* Parses the rest of the file. With `may_be_latin1`, a text that is not UTF-8 is ISO-8859-1. */
+/* Parses the rest of the file. */
 int import_document_read(struct import_document *document, struct text_file *file,
-                         import_parser *parse, bool may_be_latin1);
+                         import_parser *parse);
 
 /* Adds a value to the open folder. If `value` is NULL, the name opens a folder instead, which lasts
  * until the caller restores the length of `path`. */

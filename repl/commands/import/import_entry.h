@@ -13,3 +13,6 @@ struct import_entry {
 
 /* What the readers return besides 0, which is an entry, and -EINVAL with the reason. */
 enum import_outcome { IMPORT_END = 1 };
+
+#define IMPORT_NOT_UTF8                                                                            \
+    "this is not UTF-8: save the file in UTF-8, or name its encoding, as in --encoding ISO-8859-1"

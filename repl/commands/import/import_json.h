@@ -22,9 +22,10 @@ struct import_json {
     uint64_t line;       /* where the object begins */
 
     struct buffer last_key;
-    bool more_follow;  /* the last end of a page says so, and the next page is not here */
-    bool is_selection; /* the last entries are lines of an export without its end */
-    bool is_foreign;   /* the last object has no field of an entry, a page or an error */
+    bool more_follow;     /* the last end of a page says so, and the next page is not here */
+    bool is_selection;    /* the last entries are lines of an export without its end */
+    bool is_foreign;      /* the last object has no field of an entry, a page or an error */
+    bool has_strange_end; /* an end of a page is not that of an export without keys */
     struct import_losses losses;
     /* Values in a list that were not decoded: one is typical of base64, and one cannot be base64. */
     bool has_base64, has_plain;

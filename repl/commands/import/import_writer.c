@@ -115,9 +115,8 @@ static int compare(struct import_writer *writer, const struct import_item *items
     if (exit_code)
         return exit_code;
     if (are_absent || are_equal || count == 1) {
-        *(are_absent  ? &writer->created
-          : are_equal ? &writer->unchanged
-                      : &writer->changed) += count;
+        bool is_kept = are_equal || writer->invocation->options->if_absent;
+        *(are_absent ? &writer->created : is_kept ? &writer->unchanged : &writer->changed) += count;
         return EXIT_CODE_OK;
     }
     exit_code = compare(writer, items, count / 2);
@@ -150,10 +149,12 @@ int import_writer_flush(struct import_writer *writer)
             "%s: none of the first %u keys has a value, as after --keys-only; if all values are "
             "empty, add \"value\":\"\" to one of them",
             writer->name, writer->count);
-    int exit_code = !writer->count       ? EXIT_CODE_OK
-                    : options->dry_run   ? compare(writer, writer->items, writer->count)
-                    : options->if_absent ? write_absent(writer, writer->items, writer->count)
-                                         : write_all(writer, writer->items, writer->count);
+    int exit_code = writer->before_group(writer->context);
+    if (exit_code || !writer->count)
+        return exit_code;
+    exit_code = options->dry_run     ? compare(writer, writer->items, writer->count)
+                : options->if_absent ? write_absent(writer, writer->items, writer->count)
+                                     : write_all(writer, writer->items, writer->count);
     if (exit_code)
         (void)fail_group(writer, exit_code);
     writer->keys += writer->count;

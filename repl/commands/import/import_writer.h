@@ -10,10 +10,12 @@ struct import_item {
     size_t at, key_bytes, value_bytes; /* in import_writer.bytes: the key, then the value */
 };
 
-/* The owner sets the first two members, and frees `bytes`. */
+/* The owner sets the first four members, and frees `bytes`. */
 struct import_writer {
     const struct invocation *invocation;
-    const char *name; /* of the file */
+    const char *name;                   /* of the file */
+    int (*before_group)(void *context); /* returns an exit code, which prevents the write */
+    void *context;
     struct buffer bytes;
     struct import_item items[REPL_IMPORT_KEYS];
     unsigned count;

@@ -1,9 +1,9 @@
 #include "repl/commands/keys/delete_prefix.h"
 
 #include "common/progress.h"
-#include "repl/client/record.h"
-#include "repl/client/request.h"
+#include "repl/client/listing.h"
 #include "repl/client/undoable.h"
+#include "repl/commands/keys/plan.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -75,12 +75,41 @@ static int delete_range(struct deletion *deletion)
     return exit_code ? exit_code : add_deleted(deletion);
 }
 
+static int show_keys(const struct invocation *invocation)
+{
+    struct listing listing = {.invocation = invocation,
+                              .prefix = invocation->words[1],
+                              .keys_only = true,
+                              .is_one_moment = true};
+    struct buffer text = {};
+    int exit_code = listing_next(&listing);
+    while (!exit_code && listing.has_record) {
+        plan_append_line(invocation, "delete", record_key(&listing.record), nullptr, &text);
+        if (text.length >= BUFSIZ)
+            exit_code = print_result(invocation, &text);
+        if (!exit_code)
+            exit_code = listing_next(&listing);
+    }
+    uint64_t keys = listing.keys;
+    listing_free(&listing);
+    if (!exit_code)
+        exit_code = print_result(invocation, &text);
+    buffer_free(&text);
+    if (!exit_code)
+        exit_code = undoable_check_prefix(invocation, invocation->words[1]);
+    return exit_code ? exit_code
+                     : FAIL(invocation, EXIT_CODE_OK,
+                            "dry run: %" PRIu64 " changes; nothing was written", keys);
+}
+
 int delete_prefix(const struct invocation *invocation)
 {
     struct deletion deletion = {invocation, &invocation->session->client.answer};
-    /* The server refuses an empty prefix. */
-    int exit_code =
-        invocation->words[1].length ? undoable_check_prefix(invocation, invocation->words[1]) : 0;
+    if (!invocation->words[1].length)
+        return FAIL(invocation, EXIT_CODE_FAILURE, "the prefix is empty: name one, such as app/");
+    if (invocation->options->dry_run)
+        return show_keys(invocation);
+    int exit_code = undoable_check_prefix(invocation, invocation->words[1]);
     if (!exit_code)
         exit_code = delete_range(&deletion);
     while (!exit_code && !deletion.is_done) {

@@ -151,6 +151,8 @@ int command_delete(const struct invocation *invocation)
         return exit_code;
     if (invocation->options->prefix)
         return delete_prefix(invocation);
+    if (invocation->options->dry_run)
+        return FAIL(invocation, EXIT_CODE_USAGE, "--dry-run needs --prefix; nothing was changed");
     exit_code = request_for_key(invocation, &request);
     return exit_code ? exit_code : print_ok(invocation);
 }

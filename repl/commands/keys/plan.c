@@ -29,20 +29,19 @@ static size_t batch_at(const struct plan *plan, size_t at)
 
 /* ---- collecting ---- */
 
-static void append_line(struct plan *plan, const char *type, const struct change *change,
-                        const struct buffer *diff)
+void plan_append_line(const struct invocation *invocation, const char *type, struct bytes key,
+                      const struct buffer *diff, struct buffer *text)
 {
-    struct buffer *text = &plan->text;
-    if (!plan->invocation->options->json) {
+    if (!invocation->options->json) {
         buffer_printf(text, "%s\t", type);
-        display_append_escaped((const char *)change->key.bytes, change->key.length, false, text);
+        display_append_escaped((const char *)key.bytes, key.length, false, text);
         buffer_printf(text, "\n");
         if (diff)
             buffer_append(text, diff->bytes, diff->length);
         return;
     }
     buffer_printf(text, "{\"type\":\"%s\",", type);
-    json_append_bytes(text, "key", change->key.bytes, change->key.length);
+    json_append_bytes(text, "key", key.bytes, key.length);
     if (diff && diff->length) {
         buffer_printf(text, ",");
         json_append_bytes(text, "diff", diff->bytes, diff->length);
@@ -53,7 +52,7 @@ static void append_line(struct plan *plan, const char *type, const struct change
 int plan_add(struct plan *plan, struct change change, const struct buffer *diff)
 {
     const char *type = change.is_delete ? "delete" : change.revision ? "update" : "create";
-    append_line(plan, type, &change, diff);
+    plan_append_line(plan->invocation, type, buffer_bytes(&change.key), diff, &plan->text);
     buffer_append(&plan->changes, &change, sizeof(change));
     plan->bytes += REPL_PLAN_KEY_BYTES + change.key.length + change.value.length;
     if (plan->bytes > REPL_PLAN_BYTES_MAX)
@@ -171,7 +170,8 @@ static int fail_batch(struct plan *plan, size_t done, size_t sent, int exit_code
                               : has_changed            ? "conflict"
                               : was_sent && is_unknown ? "unknown"
                                                        : "skipped";
-        append_line(plan, outcome, change, NULL);
+        plan_append_line(plan->invocation, outcome, buffer_bytes(&change->key), nullptr,
+                         &plan->text);
     }
     (void)print_result(plan->invocation, &plan->text);
     return FAIL(plan->invocation, exit_code, "%s%zu of %zu changes were applied%s",

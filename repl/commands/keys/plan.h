@@ -25,3 +25,7 @@ void plan_report(struct plan *plan, int exit_code, struct bytes name, const char
 int plan_run(struct plan *plan);
 
 void plan_free(struct plan *plan);
+
+/* Appends the line for one change, such as "delete KEY". `diff` may be nullptr. */
+void plan_append_line(const struct invocation *invocation, const char *type, struct bytes key,
+                      const struct buffer *diff, struct buffer *text);

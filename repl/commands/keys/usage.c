@@ -45,13 +45,10 @@ static bool on_line(void *context, char *line, size_t length)
     return !usage->error.text[0] && usage->lines.length <= REPL_LARGE_ANSWER_BYTES_MAX;
 }
 
-/* For this release, 0.6 and 0.5: a server refuses a parameter that it does not know. */
-static const char *const groupings[] = {"&colons=true&keep_folders=true", "&colons=true", ""};
-
-static void append_query(const struct options *options, const char *grouping, struct buffer *into)
+static void append_query(const struct options *options, struct buffer *into)
 {
-    into->length = 0;
-    buffer_printf(into, "%s", grouping);
+    if (!options->delimiter)
+        buffer_printf(into, "&colons=true&keep_folders=true");
     url_append_parameter(into, "depth", options->depth);
     url_append_parameter(into, "delimiter", options->delimiter);
     url_append_moment(into, "since", options->since);
@@ -68,8 +65,7 @@ static int request_usage(struct usage *usage, struct word prefix)
     struct error error = {""};
     struct buffer query = {0};
     struct lines lines = {.on_line = on_line, .context = usage};
-    const char *grouping = invocation->options->delimiter ? "" : groupings[0];
-    append_query(invocation->options, grouping, &query);
+    append_query(invocation->options, &query);
     struct client_request request = {.method = "GET",
                                      .path = "/usage?prefix=",
                                      .operand = prefix,
@@ -78,14 +74,6 @@ static int request_usage(struct usage *usage, struct word prefix)
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
     enum client_result result = request_send(invocation, &request, &error);
-    const struct client *client = &invocation->session->client;
-    for (unsigned i = 1; *grouping && result == CLIENT_ANSWERED && client->answer.status == 400;
-         i++) {
-        grouping = groupings[i];
-        append_query(invocation->options, grouping, &query);
-        request.query = (const char *)query.bytes;
-        result = request_send(invocation, &request, &error);
-    }
     int exit_code = usage->error.text[0]
                         ? FAIL(invocation, EXIT_UNAVAILABLE, "%s", usage->error.text)
                         : request_check(invocation, &request, result, &error);

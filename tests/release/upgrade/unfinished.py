@@ -18,9 +18,9 @@ def run(program: str, *words: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([f"{BUILD}/{program}", *words], capture_output=True, text=True, timeout=PATIENCE_S)
 
 
-def finish(node: Node) -> tuple[int, str, list[str]]:
+def finish(node: Node, *options: str) -> tuple[int, str, list[str]]:
     """The exit code, the output, and the lines of the errors, except that of the server."""
-    done = run("conure-repl", "--server", node.url, "finish-upgrade")
+    done = run("conure-repl", "--server", node.url, "finish-upgrade", *options)
     lines = [line.removeprefix("conure-repl: finish-upgrade: ") for line in done.stderr.splitlines()]
     return done.returncode, done.stdout, [line for line in lines if "HTTP 409" not in line]
 
@@ -63,8 +63,9 @@ class Stages(unittest.TestCase):
             node.release = os.environ["CONURE_PREVIOUS"]
         self.enterContext(cluster)
         old = nodes[0].status()["version"]
-        self.assertEqual(finish(nodes[1]), (0, "OK\n", [
-            f"warning: the members run {old}, so this has finished only the upgrade to that release"]))
+        warning = f"warning: the members run {old}, so this finishes only the upgrade to that release"
+        self.assertEqual(finish(nodes[1]), (1, "", [warning, "refused; to go on anyway, add --yes"]))
+        self.assertEqual(finish(nodes[1], "--yes"), (0, "OK\n", [warning]))
 
         self.upgrade(nodes[2])
         new = nodes[2].status()["version"]

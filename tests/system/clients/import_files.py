@@ -167,8 +167,35 @@ class Formats(Case):
         self.check(["--format=env", "--prefix=p/"], {}, MANY["env"] + "K" * 1023 + "=v\n",
                    "line 601: the key is too long", 1)
 
-    def test_properties_in_latin1(self):
-        self.check(["--format", "properties"], {"é": "ü"}, b"\xe9=\xfc\n", "read as ISO-8859-1")
+    def test_other_encodings_must_be_named(self):
+        self.check(["--format", "properties"], {}, b"a=1\n\xe9=\xfc\n", "line 2: this is not UTF-8", 1)
+        for name, text in (("properties", "é=ü€\r\n"), ("csv", "é,ü€\n"), ("json", '{"é": "ü€"}'), ("yaml", "é: ü€")):
+            for encoding in "ISO-8859-15", "windows-1252", "UTF-16", "UTF-16BE", "UTF-8":
+                self.check(["--format", name, "--encoding", encoding], {"é": "ü€"}, text.encode(encoding))
+        self.check(["--format=env", "--encoding=ascii"], {}, b"A=1\nB=\xe9\n", "line 2: this is not ascii", 1)
+        self.check(["--format=env", "--encoding=UTF-16LE"], {}, b"A\0=\x001", "line 1: this is not UTF-16LE", 1)
+        self.check(["--format=env", "--encoding=latin1"], {}, b"", "there is nothing in it", 1)
+        self.check(["--format=csv", "--encoding=latin1"], {}, b"#" * ((64 << 20) + 1), "up to 64 MiB", 1)
+        for encoding in "klingon", "", "ascii//IGNORE":
+            self.check(["--format=env", "--encoding", encoding], {}, "A=1", "is not known", 1)
+
+    def test_doubts_and_losses_need_consent(self):
+        for text, keys, message in (
+                ('[{"key": "a", "value": "aGVsbG8="}]', {"a": "aGVsbG8="}, "--format consul"),
+                ('{"count": 1, "a": 2}', {}, "add --format json"), ('{"header": "Welcome"}', {}, "add --format json"),
+                ('{"key": "a", "value": "b", "db": {}}\n', {"a": "b"}, "add --format json"),
+                ('{"key": "a", "value": "b", "ttl": 5}\n', {"a": "b"}, "do not expire"),
+                ('[{"key": "a", "value": "Yg==", "flags": 7}]', {"a": "b"}, "had flags"),
+                ("key,value\na, b\n", {"a": " b"}, "keep a space")):
+            self.check([], {}, text, message, 1)
+            self.check(["--dry-run"], {}, text, message)
+            self.check(["--yes"], keys, text, message)
+        for empty in self.shell("export", "none/")[1], "[]", '{"header":{"cluster_id":1,"revision":1}}':
+            self.check([], {}, empty)
+
+    def test_a_late_loss_stops_before_its_key(self):
+        lines = [json.dumps({"key": f"{i:03}", "value": "v", "ttl": 5 * (i == 600)}) + "\n" for i in range(700)]
+        self.check([], {f"{i:03}": "v" for i in range(500)}, "".join(lines), "500 keys were written", 1)
 
     def test_dry_run_and_if_absent(self):
         for name, text in (("json", '{"A":1,"B":2,"C":3}'), ("yaml", "{A: 1, B: 2, C: 3}"), ("env", "A=1\nB=2\nC=3"),
@@ -178,6 +205,8 @@ class Formats(Case):
             words = ["--format", name, "--prefix", "p/", "--json"]
             self.assertEqual(self.shell("import", *words, "--dry-run", text=text),
                              (0, '{"new":1,"changed":1,"unchanged":1}\n', ""))
+            self.assertEqual(self.shell("import", *words, "--dry-run", "--if-absent", text=text)[1],
+                             '{"new":1,"changed":0,"unchanged":2}\n')
             self.check([*words, "--if-absent"], {"p/A": "1", "p/B": "old", "p/C": "3"}, text)
         self.node.expect_limits("request_size")
         self.check(["--format=env", "--dry-run"], {}, "A=1\nB=" + "x" * (2 << 20), "line 2: ", 1)
@@ -188,7 +217,7 @@ class Formats(Case):
                            ("x.json", '{"key": "A", "value": "a,b"}\n{"count": 1}\n')):
             self.check([self.write(name, text)], {"A": "a,b"})
         self.check([self.write("x.env", "A=a,b"), "--csv"], {"A=a": "b"})
-        self.check([self.write("x.json", '{"count": 1, "a": 2}')], {}, message="add --format json")
+        self.check([self.write("x.json", '{"count": 1, "a": 2}')], {}, message="add --format json", code=1)
         self.check([self.write("x.json", '{"key": "a", "revision": 2}')], {}, message="add --format json", code=1)
         self.check([self.write("x.json", '{"value": 2, "key": "a"}')], {}, message="add --format json", code=1)
         self.check([self.write("x.json", '{"a": 1,\n"b": NaN}')], {}, message="line 2: invalid JSON", code=1)
@@ -197,8 +226,6 @@ class Formats(Case):
     def test_a_saved_error_response_is_no_configuration(self):
         for text in '{"title":"Bad Request","status":400,"detail":"x"}', '{"error":"x","code":3,"message":"x"}':
             self.check([self.write("backup.json", text)], {}, message="add --format json", code=1)
-        self.check([self.write("x.json", '{"key": "a", "value": "b", "db": {}}\n')], {"a": "b"},
-                   message="add --format json")
 
     def test_the_error_names_the_format(self):
         for name, text in (("env", "# c\n\nHOSTS=a,b,c\n"), ("env", 'export A="x"'), ("properties", "a.b = c,d"),
@@ -213,7 +240,7 @@ class Formats(Case):
         def entries(*values):
             return json.dumps([{"key": str(i), "value": value} for i, value in enumerate(values)])
         encoded = base64.b64encode(b"Good morning").decode()
-        self.check([], {"0": encoded, "1": ""}, entries(encoded, ""), "--format consul")
+        self.check([], {}, entries(encoded, ""), "--format consul", 1)
         self.check([], {"0": encoded, "1": "a b"}, entries(encoded, "a b"))
         self.check([], {"0": "true", "1": "8080"}, entries("true", "8080"))
 
@@ -232,14 +259,11 @@ class Formats(Case):
         self.assertEqual(self.shell("delete", "--prefix=a", "a")[::2], (2, "conure-repl: --prefix: takes no value\n"))
         self.assertEqual(self.take_keys(), {"app/a": "1", "a b/a": "1", "a": "1"})
 
-    def test_prefix_without_a_value_is_still_ignored(self):
-        text = "key,value\na,1\n"
-        file = self.write("keys", text)
-        for words in ["--prefix", file], [file, "--prefix"], ["--prefix", "--if-absent", file], ["--prefix", "-"]:
-            self.check(words, {"a": "1"}, text, "warning: --prefix is ignored")
-        file = self.write("x.env", "A=1")
-        for words in ["--prefix", file], [file, "--prefix"], ["--format=env", "--prefix"]:
-            self.check(words, {}, "A=1", "--prefix needs a value", 2)
+    def test_prefix_needs_a_value(self):
+        file = self.write("keys", "key,value\na,1\n")
+        for words in [file, "--prefix"], ["--prefix", "--if-absent", file]:
+            self.check(words, {}, "", "it needs a value", 2)
+        self.check(["--prefix", file], {}, "", "standard input: there is nothing in it", 1)
 
     def test_variables_come_back_through_env(self):
         def variables(*options):

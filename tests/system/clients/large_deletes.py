@@ -79,7 +79,7 @@ def fill(node, keys, value_bytes=100, **more):
 
 
 def delete_in_shell(node):
-    command = [f"{node.build}/conure-repl", "--server", node.http, "--json", "delete", "k/", "--prefix"]
+    command = [f"{node.build}/conure-repl", "--server", node.http, "--json", "delete", "k/", "--prefix", "--yes"]
     return json.loads(subprocess.check_output(command))["deleted"]
 
 

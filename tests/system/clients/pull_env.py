@@ -173,7 +173,7 @@ class Pull(Case):
 class Watch(Case):
     def test_changes(self):
         self.change({"app/a": "1", "app/b": "2"})
-        pull = self.watch("echo $(cat out/?) >> runs; exit 3")
+        pull = self.watch("echo $(cat out/?) >> runs; exit 3", "--allow-empty")
         self.expect("runs", ["12"])
         (self.out / "foreign").write_text("kept")
         self.change({"app/a": "1", "other": "x", "app/../refused": "x"})
@@ -226,13 +226,12 @@ class Watch(Case):
 
     def test_refused_token(self):
         self.put("app/a", b"1")
-        admin = "--data-dir", self.node.data
-        self.repl(*admin, "token", "create", "admin", "--all")
-        (self.folder / "token").write_text(self.repl(*admin, "token", "create", "t", "--read", "app/").split()[0])
+        self.node.shell("token", "create", "admin", "--all")
+        (self.folder / "token").write_text(self.node.shell("token", "create", "t", "--read", "app/").split()[0])
         pull = self.watch("cat out/a >> runs; echo >> runs", "--token-file", "token", "--delete")
         self.expect("runs", ["1"])
-        self.repl(*admin, "token", "delete", "t")
-        self.repl(*admin, "put", "app/a", "2")
+        self.node.shell("token", "delete", "t")
+        self.node.shell("put", "app/a", "2")
         self.expect_log("HTTP 401")
         self.repl("pull", "app", "out", "--watch", "--delete", "--token-file", "token", code=1)
         self.assertEqual((pull.poll(), self.files(), self.lines("runs")), (None, {"a": b"1"}, ["1"]))
@@ -336,10 +335,12 @@ class Env(Case):
         protected = ["PATH", "ld_preload", "bash/env", "IFS", "pythonpath", "node-options", "conure.token", "all_proxy"]
         self.change({"app/" + name: "from a key" for name in protected + ["db/host", "1st", "a=b", "a b", "inherited"]})
         inherited = {"PATH": os.environ["PATH"], "INHERITED": "old", "KEPT": "kept"}
-        printed = self.repl("env", "app", "--allow", "IFS", "--", "env", env=inherited).splitlines()
+        refused = self.repl("env", "app", "--allow", "IFS", "--", "echo", "started", code=1).splitlines()
+        self.assertEqual((len(refused), sum("--exclude" in line for line in refused)), (10, 10))
+        excluded = [f"--exclude={name}" for name in "PATH ld_* bash python* node-* *.token all_proxy 1st a?b".split()]
+        printed = self.repl("env", "app", "--allow", "IFS", *excluded, "--", "env", env=inherited).splitlines()
         self.assertEqual([line.split("=")[0] for line in printed if line.endswith("=from a key")],
                          ["DB_HOST", "IFS", "INHERITED"])
-        self.assertEqual(sum("left out" in line for line in printed), 10)
         self.assertEqual({"KEPT=kept", "INHERITED=old"} & set(printed), {"KEPT=kept"})
 
     def test_refusals(self):
@@ -390,9 +391,11 @@ class Env(Case):
         self.put("app/a", b"1")
         env = self.service("trap 'echo hup >> runs' HUP; trap 'exit 9' TERM")
         self.expect("runs", ["1"])
-        self.change({"app/a": None, "app/A": "1", "app/path": "/"})  # the same environment
+        self.change({"app/a": None, "app/A": "1"})  # the same environment
+        self.put("app/path", b"/")
         self.expect_log("--allow PATH")
-        self.put("app/b", b"\0")
+        self.change({"app/path": None, "app/b": "\0"})
+        self.expect_log("NUL")
         self.expect_log("keeps its environment")
         env.send_signal(signal.SIGHUP)
         self.expect("runs", ["1", "hup"])

@@ -285,16 +285,30 @@ class Commands(Case):
         self.change({"app/": "", "other/path": "/"})
         for prefix, code in ("app", 3), ("other", 1), ("", 2):
             for watch in (), ("--watch",):
-                self.repl("env", prefix, "--require-keys", *watch, "--", "touch", "started", code=code)
+                self.repl("env", prefix, *watch, "--", "touch", "started", code=code)
         self.assertFalse((self.folder / "started").exists())
-        self.assertIn("no key begins with", self.repl("env", "app", "--", "true"))
+        self.assertEqual(self.repl("env", "app", "--allow-empty", "--", "echo", "started"), "started\n")
+        self.assertIn("--allow-empty", self.repl("pull", "", "out", code=2))
         self.put("app/a", b"1")
-        self.spawn(self.command("env", "app", "--watch", "--require-keys", "--", "sh", "-c",
-                                "echo $A >> runs; exec sleep 600"))
+        self.spawn(self.command("env", "app", "--watch", "--", "sh", "-c", "echo $A >> runs; exec sleep 600"))
         self.expect("runs", ["1"])
         self.change({"app/a": None})
         self.expect_log("keeps its environment")
         self.put("app/a", b"2")
+        self.expect("runs", ["1", "2"])
+
+    def test_a_deleted_prefix_empties_the_folder_only_on_request(self):
+        self.put("app/a", b"1")
+        self.watch("echo $(cat out/*) >> runs", "--delete")
+        self.spawn(self.command("pull", "app", "all", "--watch", "--delete", "--allow-empty", "--", "sh", "-c",
+                                "echo $(ls all) >> lists"), "other.log")
+        self.expect("runs", ["1"])
+        self.expect("lists", ["a"])
+        self.change({"app/a": None})
+        self.expect_log("waiting for keys")
+        self.expect("lists", ["a", ""])
+        self.assertEqual(self.files(), {"a": b"1"})
+        self.put("app/b", b"2")
         self.expect("runs", ["1", "2"])
 
 

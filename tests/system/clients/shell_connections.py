@@ -82,10 +82,10 @@ class Connections:
             return relay.connections
 
     def test_only_deduplicated_writes_share_a_connection(self):
-        for line in "put a{} 1", "copy a0 b{}", "lease create 1h":
+        for line in "put a{} 1", "copy a0 b{}", "lease create 1h", "delete a{}":
             with self.subTest(line):  # a stalled machine may leave a connection idle
                 self.assertLess(self.connections_of(line.format(i) for i in range(10)), 4)
-        for line in "delete a0", "delete b --prefix", f"lease renew {self.node.grant()}", "finish-upgrade":
+        for line in "delete b --prefix", f"lease renew {self.node.grant()}", "finish-upgrade":
             with self.subTest(line):
                 self.assertGreaterEqual(self.connections_of(["put c 1", line, line]), 3)
 

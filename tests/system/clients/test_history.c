@@ -302,11 +302,10 @@ START_TEST(test_history_undo_leaves_out_keys_that_others_change)
     for (uint64_t until_ms = now_ms() + WAIT_MS; !strstr(output, "skipped          1");) {
         ck_assert_msg(now_ms() < until_ms, "%s", output);
         write_or_fail("DELETE", "/kv/f/7", NULL);
-        ck_assert_int_eq(run_command(output, sizeof(output),
-                                     "%s --server %s revert --prefix f/ --at \"$(cat %s/time)\"",
-                                     binary("conure-repl"), cluster.nodes[0].url,
-                                     cluster.nodes[0].folder),
-                         0);
+        int code = run_command(
+            output, sizeof(output), "%s --server %s revert --prefix f/ --at \"$(cat %s/time)\"",
+            binary("conure-repl"), cluster.nodes[0].url, cluster.nodes[0].folder);
+        ck_assert_int_eq(code, strstr(output, "skipped          1") ? 4 : 0);
         expect(ask(0, "/kv/f/7"), 200, "old");
     }
     atomic_store(&stop_writing, true);

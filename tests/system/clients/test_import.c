@@ -41,7 +41,7 @@ static const struct {
     {"a page", TEXT(A MORE), "", 1, "the keys after \"i/a\" are missing", "i/a\t1\n"},
     {"two pages", TEXT(A MORE B END(1)), "", 0, NULL, A_AND_B},
     {"another list after a page", TEXT(B MORE A END(1)), "", 1, "the keys after \"i/b\"", A_AND_B},
-    {"an unknown field", TEXT("{\"key\":\"i/a\",\"value\":\"1\",\"count\":3}\n" END(1)), "", 0,
+    {"an unknown field", TEXT("{\"key\":\"i/a\",\"value\":\"1\",\"count\":3}\n" END(1)), "--yes", 0,
      "1 keys have fields that cannot be kept; the first is \"count\" in line 1", "i/a\t1\n"},
     {"a list", TEXT("[\n{\"key\":\"i/a\",\n\"value\":\"1\"},\n" B "]"), "", 0, NULL, A_AND_B},
     {"without values", TEXT(A "{\"key\":\"i/b\",\"revision\":6}\n" END(2)), "", 1,
@@ -63,7 +63,7 @@ static const struct {
           "\"kvs\":[{\"key\":\"aS9h\",\"create_revision\":5,\"mod_revision\":5,\"version\":1,"
           "\"value\":\"MQ==\"},{\"key\":\"aS9i\",\"create_revision\":6,\"mod_revision\":6,"
           "\"version\":1,\"lease\":7}],\"count\":2}\n"),
-     "", 0, "1 keys had a lease", "i/a\t1\ni/b\t\n"},
+     "--yes", 0, "1 keys had a lease", "i/a\t1\ni/b\t\n"},
     {"its HTTP API",
      TEXT("{\"header\":{},\"kvs\":[{\"key\":\"aS9h\",\"create_revision\":\"5\","
           "\"mod_revision\":\"5\",\"value\":\"MQ==\"}],\"more\":true,\"count\":\"9\"}"),
@@ -82,7 +82,7 @@ static const struct {
     {"consul kv export",
      TEXT("[\n\t{\n\t\t\"key\": \"i/a\",\n\t\t\"flags\": 42,\n\t\t\"value\": \"MQ==\"\n\t},\n\t{\n"
           "\t\t\"key\": \"i/dir/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t}\n]\n"),
-     "", 0, "1 keys had flags", "i/a\t1\ni/dir/\t\n"},
+     "--yes", 0, "1 keys had flags", "i/a\t1\ni/dir/\t\n"},
     {"its entries", TEXT("{\"key\":\"i/a\",\"flags\":0,\"value\":\"MQ==\"}\n"), "", 0, NULL,
      "i/a\t1\n"},
     {"its HTTP API",
@@ -104,7 +104,7 @@ static const struct {
     {"spaces as in the header", TEXT("key, value\ni/a, 1 \n i/b  , x y, \n"), "", 0, NULL, A_AND_B},
     {"spaces in quotes", TEXT("\"key\", \"value\"\ni/a, \" 1, \" \ni/b, 2\n"), "", 0, NULL,
      "i/a\t 1, \ni/b\t2\n"},
-    {"spaces as data", TEXT("key,value\ni/a,1 \ni/b, 2\n"), "", 0,
+    {"spaces as data", TEXT("key,value\ni/a,1 \ni/b, 2\n"), "--yes", 0,
      "1 rows, first line 3, keep a space", "i/a\t1 \ni/b\t 2\n"},
     {"a third name", TEXT("key,value,note\ni/a,1,x\n"), "", 1,
      "line 1: there are more than two columns: keep only", ""},

@@ -67,7 +67,8 @@ class Revert(Case):
                 done = self.revert(patterns, at, "--glob", "--dry-run", *options)
                 self.assertEqual(self.outcomes(done, "put"), keys.split())
                 self.assertIn("one transaction", done.stderr)
-        self.assertIn("* is a wildcard only", self.revert("a*", at, "--prefix").stderr)
+        self.assertIn("* is a wildcard only", self.revert("ab*", at, "--prefix", status=3).stderr)
+        self.revert("a*", at, "--prefix")
         self.assertEqual(self.texts(), {"a*b": "v"})
 
     def test_deleted(self):
@@ -128,7 +129,7 @@ class Revert(Case):
                              ["expired\tit has expired", "revoked\tits lease has ended"])
             self.assertEqual({name: line["lease"] for name, line in self.records().items()}, {b"kept": kept})
         self.assertIn("it had a TTL", self.revert("own", at, "--deleted", status=4).stdout)
-        self.revert("own", at, "--prefix")
+        self.revert("own", at, "--prefix", "--yes")
         self.assertNotIn("lease", self.records()[b"own"])
 
     def test_changed_expiry(self):
@@ -208,9 +209,10 @@ class Revert(Case):
     def test_the_longest_log(self):
         self.change("alice", {f"{i:05}": "v" for i in range(10_001)})
         for option in "--since=1", "--limit=10001":
-            done = self.shell("log", self.prefix, "--prefix", option)
-            self.assertEqual([int(line[-5:]) for line in done.stdout.splitlines()], list(range(10_000, 0, -1)))
-            self.assertIn("older changes than these 10000: name fewer keys, or filter with --deleted", done.stderr)
+            done = self.shell("log", self.prefix, "--prefix", option, status=1)
+            self.assertEqual((done.stdout, "more than 10000 changes" in done.stderr), ("", True))
+        done = self.shell("log", self.prefix, "--prefix", "--limit=10000")
+        self.assertEqual([int(line[-5:]) for line in done.stdout.splitlines()], list(range(10_000, 0, -1)))
 
 
 class Restored(Case):
@@ -256,7 +258,8 @@ class Moments(Case):
                  self.get("/status")[0]["oldest_revision"] > at + 1)
         self.assertIn("does not go back", self.revert("*", at, "--deleted", status=1).stderr)
         self.change("bob", {f"n/{i}": "v" for i in range(41)})
-        self.assertEqual(len(self.log("n/", "--prefix", "--since=1")), 41)
+        self.assertIn("use --limit", self.shell("log", self.prefix + "n/", "--prefix", "--since=1", status=1).stderr)
+        self.assertEqual(len(self.log("n/", "--prefix", "--limit=100")), 41)
         self.assertIn("older changes than these 40", self.shell("log", self.prefix + "n/", "--prefix").stderr)
 
     def test_age(self):

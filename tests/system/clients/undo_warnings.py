@@ -11,7 +11,6 @@ import select
 import shlex
 import subprocess
 import termios
-from concurrent.futures import ThreadPoolExecutor
 
 from support.lib.node import output_of
 from support.lib.testing import run_tests
@@ -20,7 +19,6 @@ from system.clients import undo
 
 MIB = 1 << 20
 QUESTION = "Go on? [y/N] "
-PAUSE = "Ctrl-C cancels it. "
 
 
 class Notes(undo.Case):
@@ -90,8 +88,10 @@ class Notes(undo.Case):
             self.assertEqual({name for key in keys for name in detached(key, at, *options)},
                              {"both", "gone", "now", "ttl"})
         self.assertEqual(detached("no", at) + detached("*", at, "--glob"), [])
-        self.assertIn("without its TTL", self.shell("revert", self.prefix + "ttl").stderr)
-        self.assertIn(f"put --lease {lease} ", self.shell("revert", self.prefix + "now").stderr)
+        with self.unchanged():
+            self.assertIn("without its TTL", self.shell("revert", self.prefix + "ttl", status=1).stderr)
+            self.assertIn("add --yes", self.revert("", at, self.prefix, "--prefix", status=1).stderr)
+        self.assertIn(f"put --lease {lease} ", self.shell("revert", self.prefix + "now", "--yes").stderr)
         self.assertNotIn("lease", self.records()[b"now"])
         self.revert("both", at, "--glob")
         self.assertEqual(self.records()[b"both"]["lease"], lease)
@@ -99,7 +99,8 @@ class Notes(undo.Case):
     def test_only_what_a_compaction_leaves_counts(self):
         for i in range(65):
             self.change("alice", {str(i): "x" * MIB})
-        self.assertRegex(self.shell("delete", self.prefix, "--prefix").stderr, "probably cannot.* keeps 64.0 MiB")
+        self.assertRegex(self.shell("delete", self.prefix, "--prefix", status=1).stderr,
+                         "probably cannot.* keeps 64.0 MiB")
 
 
 class SmallHistory(undo.Case):
@@ -124,7 +125,7 @@ class SmallHistory(undo.Case):
                     if steps and steps[0][0] in output[seen:]:
                         seen = len(output)
                         file.write(steps.pop(0)[1].encode())
-                    self.assertNotRegex(output[seen:], f"{re.escape(QUESTION)}|{PAUSE}")
+                    self.assertNotIn(QUESTION, output[seen:])
             self.assertEqual(termios.tcgetattr(terminal), settings)
         self.assertEqual(steps, [], output)
         return child.wait(), output
@@ -142,7 +143,7 @@ class SmallHistory(undo.Case):
                                     (f"revert {self.prefix}00000 --json", "yes, but not now\n")):
                 status, output = self.on_terminal(f"set -m; conure-repl {command} || exit", (QUESTION, answer))
                 self.assertEqual(status, 1)
-                self.assertRegex(output, "(?s)this probably cannot be undone.* keeps 1.0 MiB.*\nGo on.*nothing was")
+                self.assertRegex(output, "(?s)this probably cannot be undone.* keeps 1.0 MiB.*\nGo on.*cancelled")
             output = self.on_terminal("conure-repl", ("> ", delete + "\n"), (QUESTION, "n\n"), ("> ", "exit\n"))[1]
             self.assertIn("first\r\n" + QUESTION, output)
             self.assertIn("cannot be undone",
@@ -150,74 +151,39 @@ class SmallHistory(undo.Case):
         self.assertEqual(self.on_terminal(f"conure-repl {delete}", (QUESTION, "y\n"))[0], 0)
         self.assertEqual(self.records(), {})
 
-    def test_scripts_are_only_warned(self):
-        for line in ("conure-repl {} --yes", "conure-repl {} </dev/null", "x=$(conure-repl {})",
-                     "echo {} | conure-repl", "set -m; conure-repl {} & wait $!"):
-            self.fill()
-            status, output = self.on_terminal(line.format(f"delete {self.prefix} --prefix"))
-            self.assertEqual((status, "cannot be undone" in output, self.records()), (0, True, {}))
-
-    def test_unattended_terminals(self):
-        """Each takes 30 seconds, so they run side by side."""
-        command, read = "conure-repl {}", 'conure-repl {} && read -r line; echo "$?<$line>"'
-        cases = {  # the line, what is waiting, a part of the output, and the steps
-            "script": (command + " || exit", "", "goes on in 30 s", (QUESTION, "")),
-            "only command": ("exec " + command, "", "goes on in 30 s", (QUESTION, "")),
-            "job": (f"set -m; {command} || exit", "", "goes on in 30 s", (QUESTION, "")),
-            "fed to sh": ("sh", command + "\necho $((6 * 7))\nexit\n", "42", (PAUSE, "")),
-            "short line": (read, "exit\n", "0<exit>", (PAUSE, "")),
-            "empty line": (read, "\n", "0<>", (PAUSE, "")),
-            "separate lines": (command + " && dd count=1 status=none | tr a-z A-Z && read -r line", "one\ntwo\n",
-                               "ONE", (PAUSE, "")),
-            "incomplete line": (read, "abcde", "0<abcdef>", (PAUSE, "f\n")),
-            "end of input": (read, "\x04", "1<>", (PAUSE, "")),
-            "fed to the prompt": ("conure-repl", "{}\nhelp exit\nexit\n", "leave the shell", (PAUSE, "")),
-            "last line at the prompt": ("conure-repl", "{}\n", "", (PAUSE, "exit\n")),
-            "moved to the background": (f"set -m; {command}; bg; wait %1 && read -r line; echo \"<$line>\"", "",
-                                        "<n>", (QUESTION, "\x1a"), ("conure-repl", "n\n"))}
-
-        def run(number, line, ahead, part, *steps):
-            delete = f"delete {self.prefix}{number:02}/ --prefix"
-            status, output = self.on_terminal(line.format(delete), *steps, ahead=ahead.format(delete))
-            self.assertEqual((status, part in output), (0, True), output)
-        for number in range(len(cases)):
-            self.change("alice", {f"{number:02}/k": "v" * (MIB - 1)})
-        with ThreadPoolExecutor(len(cases)) as pool:
-            runs = {name: pool.submit(run, number, *case) for number, (name, case) in enumerate(cases.items())}
-        for number, (name, done) in enumerate(runs.items()):
-            with self.subTest(name):
-                done.result()
-                self.assertNotIn(b"%02d/k" % number, self.records())
-
-    def test_answer_that_was_typed_ahead(self):
-        revert = f"revert {self.prefix} --glob --at {self.fill()}"
-        with self.unchanged():
-            for answer in "n\n", "no\n", "N\r\n", "n", "n\n\x04":
-                self.assertEqual(self.on_terminal(f"conure-repl {revert}", (QUESTION, ""), ahead=answer)[0], 1)
-            output = self.on_terminal("conure-repl", (QUESTION, "\nexit\n"), ahead=revert + "\nn\n")[1]
-            self.assertIn("nothing was changed", output)
-        self.assertEqual(self.on_terminal(f"conure-repl {revert}", (QUESTION, ""), ahead="yes\n")[0], 0)
-        self.assertEqual(self.records(), {})
-
-    def test_refusal_with_other_input(self):
+    def test_nothing_but_a_yes_is_consent(self):
         self.fill()
         delete = f"delete {self.prefix} --prefix"
         with self.unchanged():
-            self.assertEqual(self.on_terminal(f"exec conure-repl {delete}", (PAUSE, "\x03"), ahead="next\n")[0], -2)
-            self.on_terminal("conure-repl", (PAUSE, "\x03"), ("nothing was changed", "exit\n"),
-                             ahead=delete + "\nhelp\n")
+            for line in ("conure-repl {} </dev/null", "x=$(conure-repl {} 2>&1); s=$?; echo $x; exit $s",
+                         "echo {} | conure-repl", "set -m; conure-repl {} & wait $!"):
+                status, output = self.on_terminal(line.format(delete))
+                self.assertEqual((status, "cannot be undone" in output, "add --yes" in output), (1, True, True), line)
+            for typed in "y", "the next command":
+                output = self.on_terminal(f'conure-repl {delete}; echo "$?<$(head -1)>"', ahead=typed + "\n")[1]
+                self.assertIn(f"1<{typed}>", output)
+            self.assertEqual(self.on_terminal(f"exec conure-repl {delete}", (QUESTION, "\x03"))[0], -2)
+            self.on_terminal("conure-repl", ("> ", delete + "\n"), (QUESTION, "\x03"), ("cancelled", "exit\n"))
             for answer in "n", "n" * 3000:
                 output = self.on_terminal(f'conure-repl {delete}; echo "$?<$(head -1)>"',
                                           (QUESTION, answer + "\nnext\n"))[1]
                 self.assertIn("1<next>", output)
+        self.assertEqual((self.on_terminal(f"conure-repl {delete} --yes </dev/null")[0], self.records()), (0, {}))
+
+    def test_dry_run_of_a_deletion(self):
+        self.fill(2500, 500)
+        with self.unchanged():
+            done = self.shell("delete", self.prefix, "--prefix", "--dry-run")
+        self.assertEqual(done.stdout, "".join(f"delete\t{self.prefix}{i:05}\n" for i in range(2500)))
+        self.assertRegex(done.stderr, "cannot be undone.*\n.*dry run: 2500 changes")
 
     def test_node_without_storaged(self):
         launch = f"{self.node.build}/conure-launch", f"--data-dir={self.node.data}"
         self.addCleanup(self.node.wait_until, "ready", self.node.is_ready)
         self.addCleanup(output_of, launch[0], "start", "storaged", launch[1])
         output_of(launch[0], "stop", "storaged", launch[1])
-        status, output = self.on_terminal(f"conure-repl {launch[1]} delete {self.prefix} --prefix", (QUESTION, "n\n"))
-        self.assertEqual((status, "does not report" in output), (1, True))
+        status, output = self.on_terminal(f"conure-repl {launch[1]} delete {self.prefix} --prefix")
+        self.assertEqual((status, "nothing was changed" in output), (5, True), output)
 
     def test_both_sides_of_the_limit(self):
         """The largest change without a warning can be undone, even if its values waste half of their pages."""
@@ -228,7 +194,8 @@ class SmallHistory(undo.Case):
             for command in "delete {} --prefix", "revert {} --prefix --at {}":
                 words = command.format(self.prefix, self.change("alice", {"00000": None})).split()
                 self.fill(count + 1, size)
-                self.assertIn("possibly cannot", self.shell(*words).stderr)
+                self.assertIn("possibly cannot", self.shell(*words, status=1).stderr)
+                self.shell(*words, "--yes")
                 words = command.format(self.prefix, self.change("alice", {"00000": None})).split()
                 at = self.fill(count, size) + 1
                 before = self.shell("scan", self.prefix).stdout
@@ -249,7 +216,7 @@ class SmallHistory(undo.Case):
         self.token = self.node.shell("token", "create", "other", "--write", "other/")
         self.assertEqual(self.shell("delete", self.prefix, "--prefix", status=1).stderr.count("\n"), 1)
         self.token = self.node.shell("token", "create", "own", "--read", self.prefix, "--write", self.prefix)
-        self.assertIn("cannot be undone", self.shell("delete", self.prefix, "--prefix").stderr)
+        self.assertIn("cannot be undone", self.shell("delete", self.prefix, "--prefix", status=1).stderr)
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ import threading
 import unittest
 from collections.abc import Callable
 
-from support.lib.distance import enter_network
+from support.lib.distance import HOST, enter_network
 from support.lib.http_client import exchange
 from support.lib.node import Node
 from support.lib.ports import free_ports
@@ -111,28 +111,49 @@ class NotFound(unittest.TestCase):
 class Variable(unittest.TestCase):
     """It runs in a network of its own, where the shell's default port belongs to this test."""
 
-    def test_the_shell_warns_only_if_it_uses_its_default(self) -> None:
+    def test_the_shell_follows_the_variable_of_the_clients(self) -> None:
         local = self.enterContext(Node(BUILD, ports=[*free_ports(2), 8081], has_etcd=False))
         meant = self.enterContext(Node(BUILD, has_etcd=False))
+        local.put("name", "local")
+        meant.put("name", "meant")
         settings = local.folder / "shell.yaml"
         settings.write_text("server: http://localhost:8081\n")
-
-        def shell(*words: str, **variables: str) -> str:
-            done = run(local, "conure-repl", *words, **{"CONURE_SERVERS": meant.url} | variables)
-            self.assertEqual(done.returncode, 0, done.stderr)
-            return done.stderr
-
-        for words in ["put", "color", "blue"], []:
-            self.assertRegex(shell(*words), r"\A.*warning: .*CONURE_SERVERS.*localhost:8081.*set CONURE_SERVER .*\n\Z")
-        self.assertEqual((local.get("color"), meant.get("color")), ("blue", None))
-        for line in ("--help", "--version", "help", "help get", "get --help", "--complete get",
-                     "--server :8081 get color", f"--data-dir {local.data} get color",
-                     f"--settings {settings} get color"):
-            self.assertEqual(shell(*line.split()), "", line)
-        for name, value in ("SERVER", local.url), ("SETTINGS", str(settings)), ("SERVERS", ""):
-            self.assertEqual(shell("get", "color", **{f"CONURE_{name}": value}), "", name)
+        for options, variables, expected in (
+                ("", {}, "meant"), ("", {"SERVERS": f" http://127.0.0.1:1/ , {meant.url} "}, "meant"),
+                ("", {"SERVER": meant.http}, "meant"), ("", {"SETTINGS": str(settings)}, "meant"),
+                ("--server :8081", {"SERVER": ":1"}, "local"), (f"--data-dir {local.data}", {"SERVERS": ""}, "local"),
+                ("", {"SERVER": local.url}, ""), ("", {"SERVERS": ""}, ""), (f"--settings {settings}", {}, "")):
+            with self.subTest(options, **variables):
+                named = {f"CONURE_{name}": value for name, value in ({"SERVERS": meant.url} | variables).items()}
+                done = run(local, "conure-repl", *options.split(), "get", "name", **named)
+                self.assertEqual((done.stdout.strip(), done.returncode, "CONURE_SERVERS" in done.stderr),
+                                 (expected, 0 if expected else 2, not expected), done.stderr)
         launcher = run(meant, "conure-launch", "status", f"--data-dir={meant.data}", CONURE_SERVERS=meant.url)
         self.assertEqual((launcher.returncode, launcher.stderr), (0, ""))
+
+    def test_a_token_for_another_machine_implies_https(self) -> None:
+        """Nothing listens, so the error shows the URL."""
+        node = self.enterContext(Node(BUILD, has_etcd=False))
+        token, remote = {"CONURE_TOKEN": "conure_a_b"}, f"{HOST}:1"
+        (node.folder / "token").write_text("conure_a_b\n")
+        (node.folder / "bare.yaml").write_text(f"server: {remote}\ntoken_file: token\n")
+        (node.folder / "full.yaml").write_text(f"server: https://{remote}\ntoken_file: token\n")
+        for options, variables, url in (
+                (f"--server {remote}", token, f"https://{remote}"), (f"--server {remote}", {}, f"http://{remote}"),
+                (f"--server {remote} --token-file token", {}, f"https://{remote}"),
+                (f"--server {remote} --cacert token", {}, f"https://{remote}"),
+                ("", token | {"CONURE_SERVER": remote}, f"https://{remote}"),
+                ("", token | {"CONURE_SERVERS": f":1,{remote}"}, f"https://{remote}"),
+                ("--settings bare.yaml", {}, f"https://{remote}"),
+                (f"--settings full.yaml --server {remote}", {}, f"https://{remote}"),
+                (f"--server http://{remote}", token, f"http://{remote}"),
+                *((f"--server {host}:1", token, f"http://{host}:1") for host in ("localhost", "127.0.0.2", "[::1]"))):
+            with self.subTest(options, **variables):
+                self.assertIn(f"unavailable: {url}: ", run(node, "conure-repl", *options.split(), "get", "a",
+                                                           **variables).stderr)
+        script = subprocess.run([f"{BUILD}/conure-repl", "--server", remote], input="get a --token-file token",
+                                cwd=node.folder, env={}, text=True, capture_output=True)
+        self.assertIn(f"unavailable: https://{remote}: ", script.stderr)
 
 
 if __name__ == "__main__":

@@ -289,6 +289,17 @@ class Shell(Case):
         c.stop()
         self.assertEqual(run(*self.command, "get", "owner"), (0, "n1"))
 
+    def test_empty_nodes_are_clusters_too(self) -> None:
+        nodes = self.nodes(3)
+        for node in nodes:
+            node.settings["seeds"] = None
+            node.start()
+        command = [f"{BUILD}/conure-repl", "--server", ",".join(node.url for node in nodes)]
+        self.refuses(run(*command, "wait"), "different clusters")
+        nodes[0].stop()
+        for words in ["get", "color"], ["put", "color", "blue"]:
+            self.refuses(run(*command, *words), "different clusters")
+
     def test_a_session_follows_only_a_restore(self) -> None:
         a, b = self.separate(2)
         b.stop()

@@ -164,7 +164,7 @@ START_TEST(test_changes_send_their_operands)
         {"remove node2", "POST /remove ", "\r\n\r\n{\"ID\":\"node2\"}"},
         {"transfer node3", "POST /transfer ", "\r\n\r\n{\"ID\":\"node3\"}"},
         {"transfer", "POST /transfer ", "\r\n\r\n"},
-        {"finish-upgrade", "POST /finish-upgrade ", "\r\n\r\n"},
+        {"reset-clock", "POST /reset-clock ", "\r\n\r\n"},
         {"remove \"a\\\"b\"", "POST /remove ", "\r\n\r\n{\"ID\":\"a\\\"b\"}"},
     };
     for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {

@@ -1,4 +1,5 @@
-/* Which options the commands accept, and what happens to the others. */
+/* Which options the commands accept, and what the errors advise. tests/system/clients/each_option.py has
+ * all pairs of a command and an option. */
 #include "repl/commands/command.h"
 #include "tests/unit/repl/fixture.h"
 #include "tests/unit/unit.h"
@@ -20,29 +21,6 @@ static int run_with_server(const char *line)
     server_close(&server);
     return code;
 }
-
-static void check_pair(const struct command *command, const struct option_row *option)
-{
-    char line[256], error[128], warning[128];
-    const char *operands = " /dev/null/a /dev/null/b /dev/null/c";
-    snprintf(line, sizeof(line), "%s %s%s%.*s", command->name, option->name,
-             option->value ? " 1" : "", (int)command->operands_min * 12, operands);
-    snprintf(error, sizeof(error), "%s is not possible with this command", option->name);
-    snprintf(warning, sizeof(warning), "warning: %s is ignored: ", option->name);
-    int code = run_with_server(line);
-    bool is_refused = code == 2 && strstr(output, error) && !server.requests_count;
-    ck_assert_msg(is_refused || strstr(output, warning), "%s: %.200s", line, output);
-}
-
-START_TEST(test_no_command_ignores_an_option_silently)
-{
-    ck_assert(freopen("/dev/null", "r", stdin));
-    for (unsigned i = 0; command_row(i); i++)
-        for (unsigned k = 0; options_row(k); k++)
-            if (!command_accepts(command_row(i), options_row(k)))
-                check_pair(command_row(i), options_row(k));
-}
-END_TEST
 
 START_TEST(test_the_tables_agree)
 {
@@ -75,20 +53,20 @@ static const struct {
     {"watch a --at 7 --authors", "", "/watch?prefix=a&from=7&authors=true "},
     {"watch a --at 2026-12-01", "begins at a revision", NULL},
     {"watch a --at 0", "begins at a revision", NULL},
-    {"log a --at 7", "use \"get KEY --at MOMENT\"", "GET /"},
-    {"export --limit 7", "use \"scan PREFIX --json\"", "GET /kv?"},
-    {"token create t --all --ttl 1h", "--ttl is ignored: a token is valid until", " /tokens"},
-    {"elect a --wait 1s -- true", "warning: --wait is ignored: use \"lock", " /l"},
-    {"put a b --prefix --at 3", "warning: --at is ignored", "PUT /kv?key=a "},
+    {"log a --at 7", "use \"get KEY --at MOMENT\"", NULL},
+    {"export --limit 7", "use \"scan PREFIX --json\"", NULL},
+    {"token create t --all --ttl 1h", "a token is valid until", NULL},
+    {"elect a --wait 1s -- true", "use \"lock", NULL},
     {"push a b --at 3", "--at is not possible", NULL},
-    {"delete a --dry-run", "nothing was changed: it is for copy, move, import, ", NULL},
-    {"put a b --stale", "warning: --stale is ignored: it is for get, scan, ", "PUT /kv?key=a "},
-    {"get a --json --hex", "warning: --hex is ignored", "GET /kv?key=a "},
-    {"diff a 5 --at 6", "warning: --at is ignored", "GET /kv?key=a "},
+    {"put a b --dry-run", "nothing was changed: it is for delete, copy, move, import, ", NULL},
     {"put a {\"b\": \"c\"} --ttl 7d", "", "\r\n\r\n{\"b\": \"c\"}"},
-    {"put a {\"b\":c}", "warning: quotes were removed from {b:c}", "\r\n\r\n{b:c}"},
+    {"put a {\"b\":c}", "not valid JSON, and would lose its quotes", NULL},
+    {"put a {\"b\": 1,}", "not valid JSON", NULL},
+    {"put a ['b']", "not valid JSON", NULL},
+    {"put a \"{\"b\":1}\"", "not valid JSON", NULL},
+    {"put a '{\"b\":1,}'", "", "\r\n\r\n{\"b\":1,}"},
+    {"put {a}:b [c]", "", "\r\n\r\n[c]"},
     {"lock a --ttl 367d -- true", "allowed: 1s to 366d", NULL},
-    {"token list --all", "warning: --all is ignored", "GET /tokens "},
 };
 
 START_TEST(test_option_cases)
@@ -104,5 +82,4 @@ START_TEST(test_option_cases)
 }
 END_TEST
 
-UNIT_MAIN("options", test_no_command_ignores_an_option_silently, test_the_tables_agree,
-          test_option_cases)
+UNIT_MAIN("options", test_the_tables_agree, test_option_cases)

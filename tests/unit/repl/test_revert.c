@@ -125,7 +125,7 @@ END_TEST
 
 /* ---- revert ---- */
 
-/* A revert works even if the server refuses what its notes need. This row ends each table. */
+/* With --yes, a revert works even if the server refuses what its notes need. This row ends each table. */
 #define OTHER_READS                                                                                \
     {"GET /", "403 Forbidden", ""},                                                                \
     {                                                                                              \
@@ -142,12 +142,14 @@ START_TEST(test_revert_writes_only_if_nobody_else_did)
         {"GET /kv?key=k&at=2 ", MISSING},           {"GET /kv?key=gone ", MISSING},
         {"GET /kv?key=gone&at=5 ", OK_AT("5"), ""}, {"PUT /kv", OK_AT("13"), "OK\n"},
         {"DELETE /kv", OK_AT("14"), "OK\n"},        OTHER_READS};
-    expect(rows, "revert k", 0,
+    expect(rows, "revert k --yes", 0,
            "--- k at revision 12\n+++ k at revision 8\n@@ -1 +1 @@\n-bad\n+good\n" NO_NOTES "OK\n");
     expect_write("PUT /kv?key=k ", "If-Match: \"12\"\r\n", "good");
-    expect(rows, "revert k 2 --json", 0, NO_NOTES "{\"ok\":true,\"revision\":14}\n");
+    expect(rows, "revert k 2 --json", 0, "{\"ok\":true,\"revision\":14}\n");
     expect_write("DELETE /kv?key=k ", "If-Match: \"12\"\r\n", "");
-    expect(rows, "revert gone 5", 0, NO_NOTES "OK\n");
+    expect(rows, "revert gone 5", 1,
+           NO_NOTES "conure-repl: revert: refused; to go on anyway, add --yes\n");
+    expect(rows, "revert gone 5 --yes", 0, NO_NOTES "OK\n");
     expect_write("PUT /kv?key=gone ", "If-None-Match: *\r\n", "");
 }
 END_TEST
@@ -165,7 +167,7 @@ START_TEST(test_revert_restores_a_deleted_key)
                                       OTHER_READS};
     expect(rows, "diff gone", 0,
            "--- gone at revision 3\n+++ gone does not exist\n@@ -1 +0,0 @@\n-v\n");
-    expect(rows, "revert gone", 0,
+    expect(rows, "revert gone --yes", 0,
            "--- gone does not exist\n+++ gone at revision 3\n@@ -0,0 +1 @@\n+v\n" NO_NOTES "OK\n");
     expect_write("PUT /kv?key=gone ", "If-None-Match: *\r\n", "v\n");
 }
@@ -181,7 +183,7 @@ START_TEST(test_revert_that_is_not_possible_changes_nothing)
         OTHER_READS};
     expect(rows, "revert k 5", 0, "conure-repl: revert: nothing to do: the value is the same\n");
     ck_assert_uint_eq(server.requests_count, 3);
-    expect(rows, "revert k 6 --json", 4,
+    expect(rows, "revert k 6 --json --yes", 4,
            NO_NOTES "conure-repl: revert: the condition does not hold (HTTP 412)\n");
     expect(rows, "revert k 6 --at 5", 2,
            "conure-repl: revert: use either REVISION or --at; nothing was changed\n");
