@@ -1,6 +1,5 @@
 #include "httpd/http/exchange.h"
 
-#include "httpd/http/http2_additions.h"
 #include "httpd/http/http2_fields.h"
 
 #include <assert.h>
@@ -342,10 +341,9 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, 
 /* By default, libnghttp2 sends one response to its end before it begins the next one (RFC 9218). */
 static void take_turns(const struct exchange *exchange)
 {
-    const struct http2_priority priority = {.urgency = HTTP2_DEFAULT_URGENCY, .is_incremental = 1};
-    const struct http2_additions *additions = http2_additions();
-    if (additions->change_priority) /* otherwise the responses take turns anyway (RFC 7540) */
-        (void)additions->change_priority(http2_of(exchange)->session, exchange->id, &priority, 1);
+    const nghttp2_extpri priority = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    (void)nghttp2_session_change_extpri_stream_priority(http2_of(exchange)->session, exchange->id,
+                                                        &priority, 1);
 }
 
 /* gRPC's C library retries only a request that GOAWAY excludes. That is impossible if a later one is being

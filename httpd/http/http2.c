@@ -498,10 +498,9 @@ static int open_session(struct http2 *http2)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTPD_STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTPD_STREAM_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTPD_HEADER_BYTES_MAX},
-        {HTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* faster: all requests are equal */
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* faster: all requests are equal */
     };
-    /* The last one needs the newer kind of priorities. */
-    size_t count = sizeof(settings) / sizeof(*settings) - !http2_additions()->change_priority;
+    size_t count = sizeof(settings) / sizeof(*settings);
     nghttp2_session_callbacks *callbacks = NULL;
     nghttp2_option *options = NULL;
     int code = nghttp2_session_callbacks_new(&callbacks);

@@ -10,8 +10,6 @@ const struct http2_additions *http2_additions(void)
     if (has_searched)
         return &found;
     has_searched = true;
-    *(void **)&found.change_priority =
-        dlsym(RTLD_DEFAULT, "nghttp2_session_change_extpri_stream_priority");
     *(void **)&found.set_max_continuations =
         dlsym(RTLD_DEFAULT, "nghttp2_option_set_max_continuations");
     *(void **)&found.set_reset_limit =
