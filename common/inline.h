@@ -6,8 +6,10 @@
 /* The last row of the array only marks its end. */
 #define EACH_ROW(rows, i) UNROLL for (size_t i = 0; (i) + 1 < sizeof(rows) / sizeof(*(rows)); (i)++)
 
-#if defined(__clang__) || defined(__SANITIZE_ADDRESS__) /* they warn if they cannot unroll it */
+#if defined(__SANITIZE_ADDRESS__) /* the compiler warns if it cannot unroll it */
 #define UNROLL
+#elif defined(__clang__)
+#define UNROLL _Pragma("unroll")
 #else
 #define UNROLL _Pragma("GCC unroll 32")
 #endif
