@@ -492,6 +492,10 @@ class Client(contextlib.AbstractContextManager["Client"]):
     def _deadline(self, seconds: float | None) -> _Deadline:
         return _Deadline(self._default_deadline if seconds is None else seconds)
 
+    def _rest(self, limit: _Deadline) -> dict[str, Any]:
+        """The arguments that pass a deadline on. A subclass that uses no deadlines need not accept one."""
+        return {} if limit.end == self._default_deadline == math.inf else {"deadline": limit.left()}
+
     def _current_token(self) -> str:
         """A file can be empty or missing while it is being replaced, so the previous token stands in."""
         try:
@@ -569,9 +573,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
                 if value is not None and ttl is None and "lease" in old:
                     self._put_with_same_expiry(key, value, old["lease"], revision, limit)
                 elif value is not None:
-                    self.put(key, value, ttl=ttl, if_revision=revision, deadline=limit.left())
+                    self.put(key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
                 elif old:
-                    self.delete(key, if_revision=revision, deadline=limit.left())
+                    self.delete(key, if_revision=revision, **self._rest(limit))
                 return value
             except Conflict:
                 pause = min(2 * pause, 0.5)
@@ -585,14 +589,14 @@ class Client(contextlib.AbstractContextManager["Client"]):
 
     def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int, limit: _Deadline) -> None:
         try:
-            self.put(key, value, lease=lease, if_revision=revision, deadline=limit.left())
+            self.put(key, value, lease=lease, if_revision=revision, **self._rest(limit))
         except LockLost:  # or it is the private lease of a key with a TTL, which no write can name
             self._set_reported_loss(lease, False)  # the program has not seen this error
             response = self.request("GET", f"/leases/{lease}", deadline=limit.left())
             remaining = 0 if response.status_code == 404 else _checked(response).json()["remaining_s"]
             if remaining < 1:  # the shortest TTL, with which frequent updates would keep the key forever
                 raise Conflict("the key is about to expire") from None
-            self.put(key, value, ttl=remaining, if_revision=revision, deadline=limit.left())
+            self.put(key, value, ttl=remaining, if_revision=revision, **self._rest(limit))
 
     def _read(self, key: str | bytes, deadline: float | None, **params: Any) -> dict[str, Any]:
         """A range also shows the lease, and a 404 from a wrong URL does not look like a missing key."""
@@ -968,7 +972,7 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
             raise Error("a cache needs a thread: start uWSGI with --enable-threads")
         self._client, self._prefix, self._on_change, self._on_error = client, prefix, on_change, on_error
-        self._watch = client.watch(prefix, deadline=deadline)
+        self._watch = client.watch(prefix, **{} if deadline is None else {"deadline": deadline})
         self._values = {key: value for key, value in next(self._watch).items() if value is not None}
         self._follower = _PerProcess(_Follower)
         self._follower.get().is_used = True

@@ -37,17 +37,17 @@ class Python(Program):
     def mypy(self, text):
         self.check_types("typed.py", text, "mypy", "--strict", "--follow-imports=silent", "--ignore-missing-imports")
 
-    def test_overrides_of_put_delete_and_watch(self):
+    def test_subclass_without_deadlines(self):
         self.assertEqual(self.run_python("""
             class Audited(conuredb.Client):
-                def put(self, key, value, **options):
+                def put(self, key, value, *, ttl=None, lease=None, if_revision=None):
                     print("put", value)
-                    return super().put(key, value, **options)
-                def delete(self, key, **options):
+                    return super().put(key, value, ttl=ttl, lease=lease, if_revision=if_revision)
+                def delete(self, key, *, if_revision=None):
                     print("delete")
-                    super().delete(key, **options)
-                def watch(self, prefix, **options):
-                    for changes in super().watch(prefix, **options):
+                    super().delete(key, if_revision=if_revision)
+                def watch(self, prefix):
+                    for changes in super().watch(prefix):
                         yield {key: value and value.upper() for key, value in changes.items()}
             db = Audited()
             cache = db.cache(key)
