@@ -118,7 +118,7 @@ class Recorder(Relay):
         self.sent += request
         status = 409 if b"force=false" in request else 503 if request.startswith(b"GET /backup") else 200
         body = b'{"version":"0.1.0","revision":%d}' % (b"stale=true" in request)
-        client.sendall(b"HTTP/1.1 %d X\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
+        client.sendall(b"HTTP/1.1 %d X\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % (status, len(body)) + body)
 
 
 class Options(unittest.TestCase):
