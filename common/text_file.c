@@ -8,15 +8,17 @@
 
 int text_file_load(int fd, char *text, size_t text_bytes, size_t *ret_length, struct error *error)
 {
-    size_t begin;
-    ssize_t length = read(fd, text, text_bytes);
-    if (length < 0)
-        return error_set_errno(error, -errno, "cannot read it");
-    if ((size_t)length == text_bytes)
-        return error_set(error, -EFBIG, "too long");
-    if (!text_find_begin(text, (size_t)length, &begin))
+    size_t begin, length = 0;
+    /* A pipe may deliver the text in pieces. */
+    for (ssize_t more; (more = read(fd, text + length, text_bytes - length));) {
+        if (more < 0)
+            return error_set_errno(error, -errno, "cannot read it");
+        if ((length += (size_t)more) == text_bytes)
+            return error_set(error, -EFBIG, "too long");
+    }
+    if (!text_find_begin(text, length, &begin))
         return error_set(error, -EINVAL, TEXT_IS_UTF16);
-    *ret_length = (size_t)length - begin;
+    *ret_length = length - begin;
     memmove(text, text + begin, *ret_length);
     text[*ret_length] = '\0';
     return 0;
