@@ -218,12 +218,11 @@ static void give_back_space(struct raftd *raftd)
 
 static void update_key_budgets(struct raftd *raftd, uint16_t health)
 {
-    uint16_t version = consensus_membership(raftd->consensus)->version_min;
     uint32_t disk =
         health == PROTO_STATUS_NO_SPACE ? KEY_BUDGET_MIN : nodes_disk_key_budget(raftd->nodes);
     uint32_t memory = nodes_memory_key_budget(raftd->nodes);
-    raftd->key_budget = version >= COMMAND_WITH_KEY_BUDGET_SINCE ? MIN(disk, memory) : 0;
-    raftd->short_key_budget = version >= COMMAND_WITH_SHORT_KEYS_SINCE && memory < disk ? disk : 0;
+    raftd->key_budget = MIN(disk, memory);
+    raftd->short_key_budget = memory < disk ? disk : 0;
 }
 
 /* Near the limit, space is freed and used up several times a second, so disk_space counts, too. */

@@ -192,7 +192,7 @@ static bool adopt(struct control *control, const struct config_copy *config,
 {
     struct node *node = control->node;
     char output[LAUNCH_NOTE_BYTES], result[32] = "failed";
-    struct error error = {"conure-admin has failed or belongs to an earlier release"};
+    struct error error = {"conure-admin has failed"};
     struct child_plan plan = node->admin;
     int message_at = 0;
     plan.words[0] = PLAN_RELOAD;

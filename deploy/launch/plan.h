@@ -34,11 +34,10 @@ struct plan {
 /* The commands of conure-admin that only the supervisor runs, followed by the node's flags. The
  * program may have been replaced by a later release since the start, so these must not change.
  *
- *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message;
- *                            exits with 1 if settings remain unapplied, also after "restart".
- *                            A supervisor that sets ACCEPTED_CONFIG_VARIABLE gets "run:1,0,2,2"
- *                            unless it has failed: the number of new processes for each kind,
- *                            or 0 if it keeps its old ones
+ *   internal-reload          prints a result and a message. "run:1,0,2,2" has the number of new
+ *                            processes for each kind, or 0 if it keeps its old ones. If settings
+ *                            remain unapplied, it exits with 1, and the result is "restart" (the
+ *                            front ends) or "failed"
  *   internal-restart KIND    notes that these daemons get the current settings
  *   internal-check           prints "ok", or why a daemon must not be restarted now
  *   internal-refuse KIND WHY responds to clients on the kind's socket until SIGTERM; WHY is

@@ -34,8 +34,7 @@ static cJSON *parse(const char *text, size_t length)
 static struct field *find_field(struct field *fields, unsigned count, const char *name)
 {
     for (unsigned i = 0; i < count; i++)
-        if (!strcasecmp(fields[i].name, name) ||
-            (fields[i].alias && !strcasecmp(fields[i].alias, name)))
+        if (!strcasecmp(fields[i].name, name))
             return &fields[i];
     return NULL;
 }

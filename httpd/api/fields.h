@@ -10,8 +10,7 @@
 #include <stdint.h>
 
 struct field {
-    const char *name;  /* in upper or lower case */
-    const char *alias; /* another name, or NULL */
+    const char *name; /* in upper or lower case */
     /* Checks and stores the text: 0, or -EINVAL and what is allowed. */
     int (*parse)(const char *text, void *into, struct error *error);
     void *into;

@@ -157,7 +157,6 @@ void members_serve_join(struct request *request)
     struct field fields[] = {
         {.name = "ID", .parse = parse_id, .into = join->id, .description = ID_DESCRIPTION},
         {.name = "RaftAddr",
-         .alias = "raft_addr",
          .parse = parse_address,
          .into = join->raft_address,
          .description = ADDRESS_DESCRIPTION},
@@ -192,16 +191,10 @@ void members_serve_transfer(struct request *request)
         confirm_and_send(request);
 }
 
-/* A leader of an earlier release would return to the greatest time in its log. */
 void members_serve_reset_clock(struct request *request)
 {
     (void)set_data(request, PROTO_RESET_CLOCK);
-    if (request->front->node_state.version_min >= RESET_CLOCK_SINCE)
-        confirm_and_send(request);
-    else
-        answer_with_reason(request, PROTO_STATUS_REFUSED,
-                           "the clock cannot be reset until the upgrade is finished (conure-repl "
-                           "finish-upgrade); nothing was changed");
+    confirm_and_send(request);
 }
 
 static void on_finished(struct request *request, const struct result_record *record)

@@ -109,7 +109,7 @@ LIST_FORMAT(lease_ok, lease_reply, lease_key)
 struct lease_poll {
     uint64_t leadership;
     uint64_t index_min;  /* covers all earlier reports; storaged must have applied it */
-    bool may_save;       /* all members can apply SAVE_DEADLINES */
+    bool may_save;       /* SAVE_DEADLINES may be reported; this release always allows it */
     uint32_t key_budget; /* key_budget.h */
 };
 MESSAGE_FORMAT(lease_poll, lease_poll)

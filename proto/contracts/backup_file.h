@@ -15,11 +15,10 @@
  * 8      4    kind (enum backup_kind)
  * 12     -    body
  *
- * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/backup/check.h). If the history
- * may have authors, an empty FENCE follows BEGIN, so that release 0.4 refuses to restore it. With a new format
- * version, its shell could not even download it.
+ * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/backup/check.h). Releases
+ * 0.5 to 0.10 have also written empty FENCE records, which readers skip.
  *
- * The log files of a continuous backup contain BLOCKs and FENCEs (storaged/archive/log.h), and the output of conure-raftd
+ * The log files of a continuous backup contain BLOCKs (storaged/archive/log.h), and the output of conure-raftd
  * --entries-after only ENTRIES, as in APPLY. The files contain everything that a cluster knows, including
  * the hashes of its access tokens, so only their owner may read them. */
 #pragma once

@@ -25,8 +25,7 @@ MESSAGE_FORMAT(remove, member_name)
 MESSAGE_FORMAT(transfer, member_name)
 
 /* The empty RESET_CLOCK sets the time of the log back (raftd/consensus/clock.c), and is answered with
- * MEMBERS_OK, too. It may be sent only if the cluster requires this version. */
-#define RESET_CLOCK_SINCE 9u
+ * MEMBERS_OK, too. */
 
 enum member_edit_kind { MEMBER_ADD = 1, MEMBER_UPDATE, MEMBER_PROMOTE, MEMBER_REMOVE };
 

@@ -98,12 +98,6 @@ static bool propose(struct leases *leases, const struct buffer *message)
     return raft->terms.last_index > last_index;
 }
 
-static bool may_save(const struct leases *leases)
-{
-    return consensus_membership(leases->options.consensus)->version_min >=
-           COMMAND_SAVE_DEADLINES_SINCE;
-}
-
 /* ---- renewing and showing ---- */
 
 static uint16_t reply_type(uint16_t type)
@@ -255,7 +249,7 @@ static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_
     add_clears(&clears, pending, *body);
     if (!format_count(&clears, &propose_format))
         bus_reply(&pending->route, reply_type(pending->type), &reply);
-    else if (pending->route.server && may_save(leases) && propose(leases, &clears))
+    else if (pending->route.server && propose(leases, &clears))
         use(pending, consensus_raft(leases->options.consensus)->terms.last_index);
     else
         give_back(pending);
@@ -453,7 +447,7 @@ static void send_poll(struct leases *leases)
     const struct raft *raft = consensus_raft(leases->options.consensus);
     struct lease_poll poll = {.leadership = raft->hard_state.term,
                               .index_min = leases->poll_index,
-                              .may_save = may_save(leases),
+                              .may_save = true,
                               .key_budget = leases->key_budget};
     begin_call(leases, PROTO_LEASE_POLL, lease_poll_message(&poll), on_polled);
 }

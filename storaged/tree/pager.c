@@ -391,11 +391,6 @@ void pager_begin_origins(struct pager *pager)
         pager->version = PAGE_FORMAT_ORIGINS;
 }
 
-bool pager_has_authors(const struct pager *pager)
-{
-    return pager->version >= PAGE_FORMAT_AUTHORS;
-}
-
 void pager_begin_authors(struct pager *pager)
 {
     if (pager->version < PAGE_FORMAT_AUTHORS)

@@ -137,7 +137,6 @@ void pager_begin_memtable(struct pager *pager);
 bool pager_has_origins(const struct pager *pager);
 void pager_begin_origins(struct pager *pager);
 /* The same for authors in the history (history/authors.h). */
-bool pager_has_authors(const struct pager *pager);
 void pager_begin_authors(struct pager *pager);
 /* Returns the page for writing: the page itself if the current transaction made it, otherwise a
  * copy with a new page number, which is stored in *ref. NULL: the page is damaged. */

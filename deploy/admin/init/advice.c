@@ -116,7 +116,7 @@ static void print_rights(const struct roster *roster)
 static void print_tokens(const struct roster *roster)
 {
     const char *title =
-        "\nA limited client is refused until it has a token, and by nodes of release 0.5.\n"
+        "\nA limited client is refused until it has a token.\n"
         "Create the token with your prefixes. The client does not need its secret:\n";
     for (unsigned i = 0; i < roster->count; i++) {
         const char *name = roster->entries[i].name;
@@ -171,7 +171,7 @@ static void print_changes(const struct buffer *changes)
                "and --remove those clients.\n");
 }
 
-/* Release 0.5 set the key without any --client, and it remains after the last one is removed. */
+/* The key remains after the last --client is removed. */
 static void print_needless_trust(const struct advice *advice)
 {
     static struct config config;

@@ -82,7 +82,7 @@ int staging_revoke(struct error *error)
         snprintf(to, sizeof(to), COMPLETE_PATH "/%s", directories[i]);
         code = file_rename("staging.revoke", directories[i], to);
     }
-    if (!code && unlink(DATADIR_TREE_NAME) < 0 && errno != ENOENT) /* a link of storaged */
+    if (!code && unlink(DATADIR_TREE_NAME) < 0 && errno != ENOENT) /* the link of 0.10 */
         code = -errno;
     if (!code)
         code = file_rename("staging.revoke", COMPLETE_PATH, STAGING_PATH);

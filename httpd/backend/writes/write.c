@@ -48,11 +48,6 @@ static struct envelope envelope_of(const struct request *request)
         .once = once_of(request)};
 }
 
-bool write_needs_seed(const struct write *write)
-{
-    return write->operation == COMMAND_GRANT_LEASE || write->operation == COMMAND_ACQUIRE_LOCK;
-}
-
 struct propose_head write_needs(const struct request *request)
 {
     const struct write *write = request->write;
@@ -72,12 +67,11 @@ void write_declare(const struct request *request)
         /* storaged checks the rights of a user for each lease that gets a key. */
         write->is_open_ended |= user_is_number(request->token) && !access_rights(request)->is_root;
     }
-    if (node->version_min >= COMMAND_WITH_WORK_LIMIT_SINCE &&
-        (write->is_open_ended || write->steps > WORK_PLAIN))
+    if (write->is_open_ended || write->steps > WORK_PLAIN)
         write->work_limit = write->steps + (write->is_open_ended ? WRITE_FIRST_STEPS_MIN : 0);
     /* The front end's own writes have no credentials. */
-    write->has_author = request->credentials && node->version_min >= COMMAND_WITH_AUTHOR_SINCE;
-    if (node->version_min >= COMMAND_WITH_LEASE_SEED_SINCE && write_needs_seed(write))
+    write->has_author = request->credentials;
+    if (write->operation == COMMAND_GRANT_LEASE || write->operation == COMMAND_ACQUIRE_LOCK)
         write->lease_seed = entropy_unrepeatable_number();
     write->head = write_needs(request);
 }

@@ -52,8 +52,6 @@ struct write {
 
 /* Whether the request has no Idempotency-Key, or one that a ONCE can hold. */
 bool write_has_valid_key(const struct request *request);
-/* Whether storaged chooses the id of a lease for it. */
-bool write_needs_seed(const struct write *write);
 /* The release that the write needs, with what has been declared so far. */
 struct propose_head write_needs(const struct request *request);
 /* Chooses the wrappers that depend on the state of the cluster, and then the head. */

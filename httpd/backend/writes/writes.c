@@ -53,7 +53,7 @@ struct queue {
 struct writes {
     struct front *front;
     struct queue queues[QUEUES_COUNT];
-    struct request_list held; /* until the earlier upgrade is finished */
+    struct request_list held; /* until the cluster requires the release that they need */
     struct loop_timer timer;  /* a turn of the event loop, in which a pause ends */
     unsigned added_count;     /* in this turn, since something was sent */
     struct buffer message;
@@ -467,30 +467,17 @@ static void enqueue(struct writes *writes, struct request *request)
     request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
 }
 
-/* A new node has no version at first. Its first leases need seeds, too, and its first stored results
- * their clients (proto/commands/once.h). raftd may have a version by the time that the write arrives. */
-static bool lacks_version(const struct request *request)
-{
-    return !request->front->node_state.version_min &&
-           (write_needs_seed(request->write) || request->head.idempotency_key);
-}
-
+/* The wrappers of write_declare may need any release before the previous one. Only a new cluster
+ * and old data lack it, until the leader has committed its first entries. */
 static bool must_hold(const struct request *request)
 {
     const struct front *front = request->front;
-    if (lacks_version(request))
+    if (request->write->upgrades_to == MESSAGES_VERSION_MIN)
+        return false;
+    if (front->node_state.version_min < MESSAGES_VERSION_MIN - 1)
         return availability_may_be_member(front);
     return availability_needs_upgrade(front) &&
-           request->write->upgrades_to != MESSAGES_VERSION_MIN &&
            write_needs(request).since > front->node_state.version_min;
-}
-
-static void release(struct writes *writes, struct request *request)
-{
-    if (lacks_version(request))
-        fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
-    else
-        enqueue(writes, request);
 }
 
 void writes_add(struct writes *writes, struct request *request)
@@ -515,7 +502,7 @@ void writes_add(struct writes *writes, struct request *request)
     if (must_hold(request))
         request_move(request, &writes->held);
     else
-        release(writes, request);
+        enqueue(writes, request);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
         writes_flush(writes);
         upstream_flush(writes->front, UPSTREAM_RAFTD);
@@ -525,7 +512,7 @@ void writes_add(struct writes *writes, struct request *request)
 void writes_at_turn_end(struct writes *writes)
 {
     while (!TAILQ_EMPTY(&writes->held) && !must_hold(TAILQ_FIRST(&writes->held)))
-        release(writes, TAILQ_FIRST(&writes->held));
+        enqueue(writes, TAILQ_FIRST(&writes->held));
     if (!writes_are_pending(writes))
         return;
     if (outage_action(writes->front, OUTAGE_WRITE) == OUTAGE_REFUSE)

@@ -54,8 +54,7 @@ static uint64_t find_certified(const struct request *request, bool is_trusted)
     struct user user;
     if (!access_is_closed(front) || access_awaits_token(front))
         return 0;
-    if (is_trusted && access_may_trust_ca(front) &&
-        front->node_state.version_min >= COMMAND_CHANGE_AUTH_SINCE)
+    if (is_trusted && access_may_trust_ca(front))
         return USER_CERTIFIED;
     if (!front->config->etcd_client_cert_auth)
         return 0;

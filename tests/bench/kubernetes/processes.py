@@ -79,7 +79,7 @@ def wait_until_written(store: Cluster) -> None:
             first.v3("auth/role/add", name="checkpoint")
             first.v3("auth/role/delete", role="checkpoint")
         for node in store.nodes:  # they know the metric only by this name
-            node.wait_until("a checkpoint", lambda: node.figures()["conure_store_dirty_bytes"] == 0)
+            node.wait_until("a checkpoint", lambda: node.figures()["conure_store_unwritten_bytes"] == 0)
 
 
 def make_pki(folder: pathlib.Path) -> Pki:

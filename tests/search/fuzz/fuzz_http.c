@@ -150,7 +150,7 @@ static int take(const char *text, void *into, struct error *error)
 static void members(const uint8_t *bytes, size_t length)
 {
     struct problem problem = {0};
-    struct field fields[] = {{.name = "ID", .alias = "id", .parse = take, .description = "a name"},
+    struct field fields[] = {{.name = "ID", .parse = take, .description = "a name"},
                              {.name = "RaftAddr", .parse = take, .description = "an address"}};
     (void)fields_read(bytes, length, fields, 2, &problem);
 }

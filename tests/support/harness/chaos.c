@@ -201,7 +201,7 @@ static void check_files(struct cluster *cluster)
     char output[4096];
     for (unsigned i = 0; i < cluster->count; i++) {
         node_stop(&cluster->nodes[i]);
-        int code = run_command(output, sizeof(output), "%s --check %s/conure.db",
+        int code = run_command(output, sizeof(output), "%s --check %s/store/conure.db",
                                binary("conure-storaged"), cluster->nodes[i].data);
         ck_assert_msg(code == 0 && !strstr(output, "warning:"), "%s", output);
     }

@@ -14,7 +14,6 @@ import json
 import os
 import pty
 import re
-import struct
 import subprocess
 import sys
 import tempfile
@@ -38,7 +37,6 @@ FLAGS = *STABLE_LEADER, "--follower-mode=forward"
 COMMON_NAME = "kube-apiserver-etcd-client"  # of the client in a Pki
 PROBE = "probe"  # a key that the model does not have
 FILES_OF_0_4 = os.path.join(os.path.dirname(__file__), "../../release/names/files/0.4.0-06e1927a.tar.xz")
-SECOND_RECORD, FENCE = "<60xI4xI", (0, 6)  # length and kind, as in proto/contracts/backup_file.h
 USER = 'zoë\t"<b>\x1b[2J'
 
 
@@ -238,13 +236,12 @@ class Case(unittest.TestCase):
         """The log of the new cluster lacks the changes, so its second node needs a snapshot."""
         backup = cluster.folder / "backup"
         cluster.nodes[0].shell("backup", backup)
-        self.assertEqual(struct.unpack_from(SECOND_RECORD, backup.read_bytes()), FENCE)
         restored = self.enterContext(Cluster(BUILD, *FLAGS, hosts=HOSTS[:2], snapshot=backup, has_key=True))
         wait_for("it has a snapshot", lambda: "event=snapshot_installed" in restored.nodes[1].output())
         return restored
 
     def check_format(self, node):
-        """Release 0.4 must refuse a history with authors. Stops the node."""
+        """A history with authors has its own format version. Stops the node."""
         node.stop()
         figures = output_of(f"{BUILD}/conure-storaged", "--stat", node.data / "store/conure.db")
         self.assertRegex(figures, r"format_version +5\b", node.name)

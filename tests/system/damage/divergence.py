@@ -142,6 +142,7 @@ class Divergence(unittest.TestCase):
                        ["--salvage", bad.data], ["--salvage", store.parent]):
             self.check_needs_force(*source)
         self.assertIn(WARNING, run("launch", "restore", backups, "--list").stdout)
+        (bad.data / "conure.db").symlink_to("store/conure.db")  # as release 0.10 leaves it
         for path in store, bad.data / "conure.db":
             dump = run("storaged", "--dump", path)
             self.assertEqual((dump.returncode, WARNING in dump.stderr, WARNING in dump.stdout), (0, True, False))

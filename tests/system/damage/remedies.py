@@ -326,7 +326,7 @@ class Alone(unittest.TestCase):
 
     def test_file_without_its_log(self):
         source = move_aside(self.node)
-        self.assertIn("uncertain: all keys", self.node.restore(shutil.copy(source / "conure.db", self.node.folder),
+        self.assertIn("uncertain: all keys", self.node.restore(shutil.copy(source / "store/conure.db", self.node.folder),
                                                                "--salvage"))
         self.assertEqual(self.node.start().get("first"), "v")
 

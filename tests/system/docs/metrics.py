@@ -61,12 +61,6 @@ and `address`, which identify a client with an expiring certificate, are shown o
 keys.
 
 {own}
-### Former names
-
-Nodes also report the following metrics under a former name, with the same type, labels and values. Use the current
-name in new dashboards and alerts.
-
-{former}
 ## etcd port
 
 These metrics let you keep [etcd's alerts and dashboard](monitoring.md#monitoring-with-etcds-tools).
@@ -90,10 +84,6 @@ def names_in_sources():
     sources = (path.read_text() for path in ROOT.glob("httpd/**/*.c"))
     text = "".join(source for source in sources if "httpd/http/prometheus.h" in source)
     return {*re.findall(r'"(?:# HELP )?((?:conure|etcd|grpc|process)_\w+)[" {]', text)}
-
-
-def former_names():
-    return dict(re.findall(r'{"(conure_\w+)",\s*"(\w+)"}', (ROOT / "httpd/api/former_names.c").read_text()))
 
 
 def needed_setting(name):
@@ -149,21 +139,19 @@ def table_of_metrics(metrics):
 
 
 def render(own, etcd):
-    former, sections = former_names(), {title: {} for title in SECTIONS}
-    assert all(own[old] == own[name] for name, old in former.items())
-    for name in own.keys() - former.values():
+    sections = {title: {} for title in SECTIONS}
+    for name in own:
         sections[next(title for title, pattern in SECTIONS.items() if re.match(pattern, name))][name] = own[name]
     return TEXT.format(
         command=COMMAND, etcd=table_of_metrics(etcd),
-        own="\n".join(f"### {title}\n\n{table_of_metrics(metrics)}" for title, metrics in sections.items()),
-        former=table(["former name", "current name"], [(f"`{old}`", f"`{name}`") for name, old in former.items()]))
+        own="\n".join(f"### {title}\n\n{table_of_metrics(metrics)}" for title, metrics in sections.items()))
 
 
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     with tempfile.TemporaryDirectory(prefix="conure-") as folder:
         own, etcd = scrape_with_all_features(build, folder)
-    unseen = {*own, *etcd} - names_in_sources() - {*former_names().values()}
+    unseen = {*own, *etcd} - names_in_sources()
     assert not unseen, f"names_in_sources does not find {sorted(unseen)}"
     check_needs(build, own)
     text = render(own, etcd)

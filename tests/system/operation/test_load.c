@@ -47,7 +47,7 @@ START_TEST(test_load_every_record_survives_restart_and_kill)
     check_all(&node, &records, deleted, "after kill -9");
     node_stop(&node);
     char output[4096];
-    int code = run_command(output, sizeof(output), "%s --check %s/conure.db",
+    int code = run_command(output, sizeof(output), "%s --check %s/store/conure.db",
                            binary("conure-storaged"), node.data);
     ck_assert_msg(code == 0, "%s", output);
     free(deleted);

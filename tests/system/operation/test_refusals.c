@@ -140,7 +140,7 @@ static const struct {
     const char *more; /* flags instead of damage */
     const char *line;
 } damages[] = {
-    {"conure.db",
+    {"store/conure.db",
      {60, 4096 + 60},
      NULL,
      "conure.db is damaged: neither of its meta pages is valid"},

@@ -96,8 +96,8 @@ START_TEST(test_sandbox_moves_the_file_of_an_earlier_version)
     ck_assert_msg(code == 0, "%s", output);
     node_start(&node);
     ck_assert_str_eq(client_do(client, "GET", "/kv/a", NULL, 0, NULL).body, "kept");
-    code = run_command(output, sizeof(output), "readlink %s/conure.db", node.data);
-    ck_assert_str_eq(output, "store/conure.db\n");
+    code = run_command(output, sizeof(output), "cd %s && find . -name conure.db", node.data);
+    ck_assert_str_eq(output, "./store/conure.db\n");
     client_free(client);
     node_free(&node);
 }

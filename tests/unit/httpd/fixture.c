@@ -98,7 +98,10 @@ static void keep_command(struct fixture *fixture, const struct propose_record *r
              envelope->author_bytes ? (const char *)envelope->author : "");
     envelope->author = NULL;
     envelope->author_bytes = 0;
-    envelope_encode(&fixture->last_command, envelope);
+    struct envelope kept = *envelope;
+    kept.work_limit = 0;
+    kept.lease_seed = 0;
+    envelope_encode(&fixture->last_command, &kept);
     buffer_append(&fixture->last_command, command.bytes, command.length);
 }
 
@@ -401,7 +404,7 @@ void fixture_start(struct fixture *fixture, enum config_follower_mode mode)
     struct front *front = &fixture->front;
     *fixture = (struct fixture){.folder = "/tmp/conure-fixture-XXXXXX",
                                 .availability = {.version = 1, .state.kind = AVAILABILITY_MEMBER},
-                                .node_state.version_min = 1 /* no optional wrappers */};
+                                .node_state.version_min = MESSAGES_VERSION};
     (void)signal(SIGPIPE, SIG_IGN);
     ck_assert_ptr_nonnull(mkdtemp(fixture->folder));
     ck_assert_msg(!datadir_enter(fixture->folder, &error), "%s", error.text);

@@ -81,7 +81,7 @@ struct fixture {
     struct bus_route last_route;
     unsigned last_count;                 /* commands in the last PROPOSE */
     struct propose_record last_proposed; /* its last command */
-    struct buffer last_command;    /* a copy of the bytes of this command, without WITH_AUTHOR */
+    struct buffer last_command;    /* a copy of this command, without author, work limit and seed */
     struct envelope last_envelope; /* of last_command */
     char last_author[HTTPD_CLIENT_NAME_BYTES_MAX + 1];
     uint64_t saved_lease;   /* its deadline must be cleared */

@@ -474,12 +474,13 @@ START_TEST(test_access_key_check_is_never_omitted)
     static const char *const requests[] = {"DELETE /leases/5", "DELETE /locks/a%2Fx?lease=5"};
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
+    fixture.front.write_ms_max = 1000; /* a busy leader is asked again until then */
     for (unsigned i = 0; i < 2; i++) {
         fixture.status = PROTO_STATUS_BUSY;
         ck_assert_int_eq(ask("writer", requests[i], NULL), 503);
         ck_assert(fixture.last_envelope.checks_keys);
         fixture.status = PROTO_STATUS_BAD_REQUEST;
-        ck_assert_int_eq(ask("writer", requests[i], NULL), 409);
+        ck_assert_int_eq(ask("writer", requests[i], NULL), 503);
         ck_assert(fixture.last_envelope.checks_keys);
     }
     fixture_close(&fixture);

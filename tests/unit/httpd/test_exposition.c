@@ -78,8 +78,7 @@ START_TEST(test_exposition_shows_the_figures)
         "conure_daemon_restarts_total{daemon=\"httpd\"} 0",
         "conure_disk_free_bytes 5",
         "conure_http_backend_calls_total{message=\"PROPOSE\"} 0",
-        "conure_edge_calls_total{message=\"PROPOSE\"} 0", /* its former name */
-        "# TYPE conure_edge_calls_total counter",
+        "# TYPE conure_http_backend_calls_total counter",
         "# TYPE conure_raft_log_syncs_total counter",
         "# TYPE conure_http_request_duration_seconds histogram",
     };

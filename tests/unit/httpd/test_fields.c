@@ -21,7 +21,6 @@ static int read_bytes(const char *body, size_t length, struct problem *problem)
     struct field fields[] = {
         {.name = "ID", .parse = parse_short, .into = first, .description = "a name"},
         {.name = "RaftAddr",
-         .alias = "raft_addr",
          .parse = parse_short,
          .into = second,
          .description = "an address"},
@@ -40,7 +39,6 @@ START_TEST(test_fields_are_read_by_name)
     static const char *const bodies[] = {
         "{\"ID\":\"n\",\"RaftAddr\":\"a\"}",
         " \t\r\n{ \"RaftAddr\" : \"a\" , \"ID\" : \"n\" }\r\n",
-        "{\"id\":\"n\",\"raft_addr\":\"a\"}",
         "{\"Id\":\"n\",\"raftaddr\":\"a\"}",
         "{\"\\u0049D\":\"\\u006e\",\"RaftAddr\":\"a\"}",
     };

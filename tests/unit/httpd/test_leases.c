@@ -47,7 +47,6 @@ START_TEST(test_leases_are_created)
 }
 END_TEST
 
-/* raftd may learn its version before this front end does. */
 START_TEST(test_leases_wait_for_the_version_of_a_new_node)
 {
     fixture_open(&fixture, FOLLOWER_REDIRECT);
@@ -61,17 +60,6 @@ START_TEST(test_leases_wait_for_the_version_of_a_new_node)
         fixture_turn(&fixture, 1);
     ck_assert_uint_ne(fixture.last_envelope.lease_seed, 0);
     close(fd);
-    fixture_close(&fixture);
-}
-END_TEST
-
-START_TEST(test_leases_are_refused_by_a_node_without_a_cluster)
-{
-    fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture_require_version(&fixture, 0);
-    fixture.front.availability.state.kind = AVAILABILITY_WAITING;
-    expect("POST /leases?ttl=1h", 503, "");
-    ck_assert_uint_eq(fixture.calls, 0);
     fixture_close(&fixture);
 }
 END_TEST
@@ -324,10 +312,9 @@ START_TEST(test_barrier_waits_for_a_renewal_on_a_new_connection)
 END_TEST
 
 UNIT_MAIN("leases", test_leases_are_created, test_leases_wait_for_the_version_of_a_new_node,
-          test_leases_are_refused_by_a_node_without_a_cluster, test_leases_are_deleted,
-          test_leases_are_renewed_and_shown, test_leases_errors_have_their_status,
-          test_leases_are_sent_again_if_raftd_is_busy, test_leases_refuse_what_is_wrong,
-          test_leases_of_many_clients_wait_for_each_other,
+          test_leases_are_deleted, test_leases_are_renewed_and_shown,
+          test_leases_errors_have_their_status, test_leases_are_sent_again_if_raftd_is_busy,
+          test_leases_refuse_what_is_wrong, test_leases_of_many_clients_wait_for_each_other,
           test_leases_without_an_answer_are_unknown, test_renewals_that_wait_share_a_call,
           test_renewal_with_a_saved_deadline_is_sent_again,
           test_barrier_waits_only_for_earlier_renewals,

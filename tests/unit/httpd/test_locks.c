@@ -78,7 +78,7 @@ START_TEST(test_locks_name_their_client)
     ck_assert_int_eq(lock_command_decode(command.bytes, command.length, &lock), 0);
     ck_assert_uint_eq(fixture.calls, 1);
     expect("POST /locks/job?ttl=10s&client=", 200, "{\"fence\":77,\"lease\":5}\n");
-    ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE);
+    ck_assert_uint_eq(fixture.last_envelope.client.client_bytes, 0);
     fixture_close(&fixture);
 }
 END_TEST
@@ -377,7 +377,7 @@ START_TEST(test_locks_confirm_the_owner_if_the_request_is_repeated)
     fixture_close(&fixture);
     open_repeated(&result, 77, false);
     expect_answer(send_acquire("ttl=10s", KEY), "200 OK", "{\"fence\":77,\"lease\":5}\n");
-    ck_assert_int_eq(fixture.last_type, PROTO_PROPOSE); /* this is the first request */
+    ck_assert_int_eq(fixture.last_type, PROTO_PROPOSE_SINCE); /* this is the first request */
     buffer_free(&result);
     fixture_close(&fixture);
 }
@@ -394,7 +394,7 @@ START_TEST(test_locks_are_not_denied_to_their_owner)
         struct buffer result = {0};
         open_repeated(&result, 70, !rows[i].fence);
         int fd = send_acquire("ttl=10s&wait=1ms", KEY);
-        while (fixture.last_type != PROTO_PROPOSE)
+        while (fixture.last_type != PROTO_PROPOSE_SINCE)
             fixture_turn(&fixture, 0);
         fixture.status = PROTO_STATUS_UNAVAILABLE;
         expect_use(LEASE_RENEW);
@@ -414,7 +414,7 @@ START_TEST(test_locks_leave_the_owner_open_without_a_leader)
     struct buffer result = {0};
     open_repeated(&result, 70, false);
     int fd = send_acquire("ttl=60s&wait=1ms", KEY);
-    while (fixture.last_type != PROTO_PROPOSE)
+    while (fixture.last_type != PROTO_PROPOSE_SINCE)
         fixture_turn(&fixture, 0);
     fixture.status = PROTO_STATUS_UNAVAILABLE;
     expect_use(LEASE_RENEW);
@@ -459,7 +459,7 @@ START_TEST(test_locks_are_denied_only_after_the_lease_has_left)
         struct buffer result = {0};
         open_repeated(&result, 77, true);
         int fd = send_acquire("ttl=600s&wait=100ms", KEY);
-        while (fixture.last_type != PROTO_PROPOSE)
+        while (fixture.last_type != PROTO_PROPOSE_SINCE)
             fixture_turn(&fixture, 0);
         fixture.status = PROTO_STATUS_UNAVAILABLE;
         expect_use(LEASE_LEAVE);

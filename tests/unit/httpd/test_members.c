@@ -27,7 +27,7 @@ START_TEST(test_members_requests_reach_raftd)
     ck_assert_int_eq(fixture.last_type, PROTO_JOIN);
     ck_assert_str_eq(fixture.last_join.id, "node2");
     ck_assert_str_eq(fixture.last_join.raft_address, "127.0.0.1:7002");
-    expect("POST /join", "{\"id\":\"n.3\",\"raft_addr\":\"[::1]:07003\"}", 200, "OK\n");
+    expect("POST /join", "{\"id\":\"n.3\",\"raftaddr\":\"[::1]:07003\"}", 200, "OK\n");
     ck_assert_str_eq(fixture.last_join.raft_address, "[::1]:7003");
     expect("POST /remove", "{\"ID\":\"node9\"}", 200, "OK\n");
     ck_assert_int_eq(fixture.last_type, PROTO_REMOVE);
@@ -157,19 +157,6 @@ START_TEST(test_members_without_an_answer_are_unknown)
 }
 END_TEST
 
-START_TEST(test_members_reset_of_the_clock_waits_for_its_version)
-{
-    static struct fixture older;
-    fixture_open(&older, FOLLOWER_REDIRECT);
-    fixture_require_version(&older, RESET_CLOCK_SINCE - 1);
-    struct fixture_answer answer = fixture_do(&older, "POST /reset-clock", NULL, NULL);
-    ck_assert_msg(answer.status == 409 && strstr(answer.body, "finish-upgrade"), "%s", answer.text);
-    fixture_answer_free(&answer);
-    fixture_close(&older);
-}
-END_TEST
-
-UNIT_MAIN("members", test_members_reset_of_the_clock_waits_for_its_version,
-          test_members_requests_reach_raftd, test_members_errors_name_the_field,
+UNIT_MAIN("members", test_members_requests_reach_raftd, test_members_errors_name_the_field,
           test_members_answers_of_raftd_have_their_status,
           test_members_without_an_answer_are_unknown)

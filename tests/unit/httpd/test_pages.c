@@ -82,42 +82,6 @@ START_TEST(test_pages_status_without_daemons_names_no_leader)
 }
 END_TEST
 
-/* The fields settled, seeks and founds of the first releases. */
-START_TEST(test_pages_status_has_former_fields)
-{
-    static const struct {
-        const char *cluster_id;
-        uint8_t availability;
-        bool is_empty, has_seeds;
-        uint32_t members;
-        bool settled, seeks, founds;
-    } rows[] = {
-        {"", AVAILABILITY_UNKNOWN, false, true, 0, false, false, false},  /* raftd does not run */
-        {"", AVAILABILITY_WAITING, false, false, 0, false, false, false}, /* waits for POST /join */
-        {"", AVAILABILITY_WAITING, false, true, 0, false, true, false},
-        {"ab", AVAILABILITY_WAITING, false, true, 0, false, false, false}, /* was added */
-        {"ab", AVAILABILITY_MEMBER, true, true, 1, false, true, true},
-        {"ab", AVAILABILITY_MEMBER, true, false, 1, false, false, false},
-        {"ab", AVAILABILITY_MEMBER, false, true, 1, true, false, false},
-        {"ab", AVAILABILITY_MEMBER, false, true, 3, true, false, false},
-    };
-    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        fill_status();
-        strcpy(node.raft.cluster_id, rows[i].cluster_id);
-        node.raft.availability.kind = rows[i].availability;
-        node.raft.is_empty = rows[i].is_empty;
-        node.raft.servers_count = rows[i].members;
-        config.seeds_count = rows[i].has_seeds;
-        cJSON *object = parse(pages_render_status(&node, &config, NULL, true, 0));
-        ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "settled")), rows[i].settled);
-        ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "seeks")), rows[i].seeks);
-        ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "founds")), rows[i].founds);
-        cJSON_Delete(object);
-    }
-    config.seeds_count = 0;
-}
-END_TEST
-
 START_TEST(test_pages_raft_config_lists_servers)
 {
     fill_status();
@@ -164,7 +128,6 @@ START_TEST(test_pages_raft_stats_nothing_is_pending_below_zero)
     node.raft.diverged_index = 3;
     cJSON *object = parse(pages_render_raft_stats(&node.raft));
     ck_assert_str_eq(string_of(object, "fsm_pending"), "0");
-    ck_assert_str_eq(string_of(object, "diverged_index"), "3"); /* the former name of: */
     ck_assert_str_eq(string_of(object, "state_hash_mismatch_index"), "3");
     cJSON_Delete(object);
 }
@@ -225,5 +188,4 @@ END_TEST
 UNIT_MAIN("pages", test_pages_status_of_a_leader, test_pages_status_without_daemons_names_no_leader,
           test_pages_raft_config_lists_servers, test_pages_raft_config_shows_peers,
           test_pages_raft_stats_nothing_is_pending_below_zero, test_pages_raft_stats_are_strings,
-          test_pages_status_shows_the_busiest_prefixes, test_pages_unknown_state_has_a_name,
-          test_pages_status_has_former_fields)
+          test_pages_status_shows_the_busiest_prefixes, test_pages_unknown_state_has_a_name)

@@ -433,14 +433,14 @@ START_TEST(test_scans_large_values_are_complete)
 END_TEST
 
 /* While a write is pending, there is one chunk every HTTPD_SCAN_PACE_MS. */
-static void check_scan_yields_to(const char *write, uint16_t type)
+static void check_scan_yields_to(const char *write)
 {
     enum { CHUNKS = 12 };
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     play(CHUNKS, 1);
     fixture.silent = true;
     int writer = fixture_send(&fixture, write);
-    ck_assert_uint_eq(fixture.last_type, type);
+    ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
     uint64_t began_ms = clock_monotonic_ms();
     struct fixture_answer answer = fixture_do(&fixture, "GET /kv?prefix=k&stale=true", NULL, NULL);
     uint64_t took_ms = clock_monotonic_ms() - began_ms;
@@ -457,10 +457,8 @@ static void check_scan_yields_to(const char *write, uint16_t type)
 
 START_TEST(test_scans_yield_to_writes)
 {
-    check_scan_yields_to("PUT /kv?key=k&value=v HTTP/1.1\r\nHost: localhost\r\n\r\n",
-                         PROTO_PROPOSE);
-    check_scan_yields_to("POST /finish-upgrade HTTP/1.1\r\nHost: localhost\r\n\r\n",
-                         PROTO_PROPOSE_SINCE);
+    check_scan_yields_to("PUT /kv?key=k&value=v HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    check_scan_yields_to("POST /finish-upgrade HTTP/1.1\r\nHost: localhost\r\n\r\n");
 }
 END_TEST
 

@@ -336,8 +336,7 @@ START_TEST(test_watches_end_if_their_changes_are_gone)
         fixture_turn(&fixture, 1);
     store.oldest = 9;
     apply(12);
-    expect_text(fd, text, sizeof(text),
-                "event: gone\ndata: {\"oldest_revision\":9,\"oldest\":9}\n\n");
+    expect_text(fd, text, sizeof(text), "event: gone\ndata: {\"oldest_revision\":9}\n\n");
     expect_text(fd, text, sizeof(text), "\r\n0\r\n\r\n"); /* the end of the body */
     close(fd);
     fixture_close(&fixture);
@@ -354,8 +353,7 @@ START_TEST(test_watches_ahead_of_storaged_end)
     store.applied = 3;
     int other_fd = begin_watch("/watch?prefix=k");
     expect_text(other_fd, other, sizeof(other), "id: 3\n\n");
-    expect_text(fd, text, sizeof(text),
-                "event: gone\ndata: {\"oldest_revision\":1,\"oldest\":1}\n\n");
+    expect_text(fd, text, sizeof(text), "event: gone\ndata: {\"oldest_revision\":1}\n\n");
     ck_assert_ptr_null(strstr(other, "gone"));
     close(fd);
     close(other_fd);

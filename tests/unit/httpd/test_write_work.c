@@ -1,6 +1,7 @@
 /* Writes declare their work, and are repeated with a higher limit (proto/commands/work.h). */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/backend/writes/writes.h"
 #include "tests/unit/unit.h"
 
 #include "proto/commands/work.h"
@@ -32,10 +33,9 @@ static void note_limit(struct fixture *unused)
     limits[limits_count++] = last_limit();
 }
 
-static void begin(uint16_t version_min)
+static void begin(void)
 {
     fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture_require_version(&fixture, version_min);
     fixture.result = &done;
     limits_count = 0;
 }
@@ -49,24 +49,40 @@ static int status_of(const char *request, const char *body)
 }
 
 /* A large value takes another path (writes_place_body). */
-START_TEST(test_author_is_sent_once_all_members_know_how)
+START_TEST(test_author_is_sent)
 {
     static char large[HTTPD_BODY_COPY_BYTES_MAX + 2];
     memset(large, 'v', sizeof(large) - 1);
-    for (uint16_t older = 0; older < 2; older++) {
-        begin(COMMAND_WITH_AUTHOR_SINCE - older);
-        for (unsigned is_large = 0; is_large < 2; is_large++) {
-            ck_assert_int_lt(status_of("PUT /kv/a", is_large ? large : "b"), 300);
-            ck_assert_str_eq(fixture.last_author, older ? "" : "anonymous");
-            ck_assert_uint_eq(fixture.last_type, older ? PROTO_PROPOSE : PROTO_PROPOSE_SINCE);
-            ck_assert_uint_eq(fixture.last_is_optional, !older);
-        }
-        fixture_close(&fixture);
+    begin();
+    for (unsigned is_large = 0; is_large < 2; is_large++) {
+        ck_assert_int_lt(status_of("PUT /kv/a", is_large ? large : "b"), 300);
+        ck_assert_str_eq(fixture.last_author, "anonymous");
+        ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
+        ck_assert(fixture.last_is_optional);
     }
+    fixture_close(&fixture);
 }
 END_TEST
 
-START_TEST(test_work_is_declared_once_all_members_know_how)
+/* The leader would refuse the author until it has raised the version of the old data. */
+START_TEST(test_write_waits_for_the_upgrade_of_old_data)
+{
+    begin();
+    fixture_require_version(&fixture, COMMAND_WITH_AUTHOR_SINCE - 1);
+    int fd = fixture_begin(&fixture, "DELETE /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    while (!writes_are_pending(fixture.front.writes) && !fixture.calls)
+        fixture_turn(&fixture, 1);
+    ck_assert_uint_eq(fixture.calls, 0);
+    fixture_require_version(&fixture, MESSAGES_VERSION_MIN);
+    while (!fixture.calls)
+        fixture_turn(&fixture, 1);
+    ck_assert_str_eq(fixture.last_author, "anonymous");
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_work_is_declared)
 {
     static const struct {
         const char *request, *body;
@@ -81,24 +97,21 @@ START_TEST(test_work_is_declared_once_all_members_know_how)
         {"DELETE /leases/5", NULL, FIRST},
         {"DELETE /locks/a?lease=5", NULL, FIRST},
     };
-    for (uint16_t older = 0; older < 2; older++) {
-        begin(COMMAND_WITH_WORK_LIMIT_SINCE - older);
-        for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-            unsigned calls = fixture.calls;
-            (void)status_of(rows[i].request, rows[i].body);
-            ck_assert_uint_eq(fixture.calls, calls + 1);
-            ck_assert_msg(last_limit() == (older ? 0 : rows[i].limit), "row %u: %u", i,
-                          last_limit());
-        }
-        fixture_close(&fixture);
+    begin();
+    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        unsigned calls = fixture.calls;
+        (void)status_of(rows[i].request, rows[i].body);
+        ck_assert_uint_eq(fixture.calls, calls + 1);
+        ck_assert_msg(last_limit() == rows[i].limit, "row %u: %u", i, last_limit());
     }
+    fixture_close(&fixture);
 }
 END_TEST
 
 /* The transaction is encoded again, so its body must still exist. */
 START_TEST(test_work_limit_rises_until_the_highest)
 {
-    begin(COMMAND_WITH_WORK_LIMIT_SINCE);
+    begin();
     fixture.result = &again;
     fixture.then = note_limit;
     ck_assert_int_eq(status_of("POST /txn", "{\"then\":[{\"get\":{\"key\":\"needle\"}}]}"), 413);
@@ -118,7 +131,7 @@ static void accept_the_third(struct fixture *unused)
 
 START_TEST(test_work_waits_for_a_busy_leader)
 {
-    begin(COMMAND_WITH_WORK_LIMIT_SINCE);
+    begin();
     fixture.status = PROTO_STATUS_BUSY;
     ck_assert_int_eq(status_of("PUT /kv/a", "b"), 503);
     fixture.then = accept_the_third;
@@ -135,7 +148,7 @@ START_TEST(test_work_is_not_sent_just_before_its_timeout)
     static const char request[] = "DELETE /leases/5 HTTP/1.1\r\nHost: localhost\r\n\r\n";
     struct buffer result = {0};
     char response[16] = "";
-    begin(COMMAND_WITH_WORK_LIMIT_SINCE);
+    begin();
     fixture.status = PROTO_STATUS_BUSY;
     int first = fixture_send(&fixture, request);
     unsigned calls = fixture.calls;
@@ -160,7 +173,6 @@ START_TEST(test_work_is_not_sent_just_before_its_timeout)
 }
 END_TEST
 
-UNIT_MAIN("work", test_author_is_sent_once_all_members_know_how,
-          test_work_is_not_sent_just_before_its_timeout,
-          test_work_is_declared_once_all_members_know_how, test_work_limit_rises_until_the_highest,
-          test_work_waits_for_a_busy_leader)
+UNIT_MAIN("work", test_write_waits_for_the_upgrade_of_old_data, test_author_is_sent,
+          test_work_is_not_sent_just_before_its_timeout, test_work_is_declared,
+          test_work_limit_rises_until_the_highest, test_work_waits_for_a_busy_leader)

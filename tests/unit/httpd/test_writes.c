@@ -283,7 +283,7 @@ START_TEST(test_writes_of_both_sizes_share_the_calls)
 }
 END_TEST
 
-START_TEST(test_writes_in_both_messages_share_the_calls)
+START_TEST(test_writes_with_different_heads_share_the_calls)
 {
     static const char gated[] = "POST /finish-upgrade HTTP/1.1\r\nHost: localhost\r\n\r\n";
     int fds[HTTPD_PROPOSE_CALLS_MAX];
@@ -293,7 +293,7 @@ START_TEST(test_writes_in_both_messages_share_the_calls)
         ck_assert(rpc_is_possible(&fixture.front, PROTO_PROPOSE));
         fds[i] = fixture_send(
             &fixture, i % 2 ? gated : "PUT /kv?key=a&value=b HTTP/1.1\r\nHost: localhost\r\n\r\n");
-        ck_assert_uint_eq(fixture.last_type, i % 2 ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE);
+        ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
     }
     ck_assert(!rpc_is_possible(&fixture.front, PROTO_PROPOSE));
     ck_assert(!rpc_is_possible(&fixture.front, PROTO_PROPOSE_SINCE));
@@ -449,7 +449,7 @@ END_TEST
 UNIT_MAIN("writes", test_writes_may_be_answered_by_storaged, test_writes_are_encoded_as_commands,
           test_writes_refuse_the_results_of_a_larger_batch, test_writes_of_large_values,
           test_writes_of_large_values_in_one_batch, test_writes_of_large_values_let_small_ones_pass,
-          test_writes_of_both_sizes_share_the_calls, test_writes_in_both_messages_share_the_calls,
-          test_writes_have_a_lease, test_writes_results_become_answers,
-          test_writes_without_a_result_are_unknown, test_writes_of_one_turn_are_one_batch,
-          test_writes_refuse_parts_and_several_revisions)
+          test_writes_of_both_sizes_share_the_calls,
+          test_writes_with_different_heads_share_the_calls, test_writes_have_a_lease,
+          test_writes_results_become_answers, test_writes_without_a_result_are_unknown,
+          test_writes_of_one_turn_are_one_batch, test_writes_refuse_parts_and_several_revisions)

@@ -623,7 +623,7 @@ START_TEST(test_node_survives_without_a_working_admin)
         const char *script, *reason;
     } admins[] = {
         {NULL, "conure-admin: No such file or directory"},
-        {"echo unknown command >&2; exit 2", "belongs to an earlier release"},
+        {"echo unknown command >&2; exit 2", "conure-admin has failed"},
         {"test $1 = " PLAN_RELOAD " || exit 1; " HANG, "conure-admin does not respond"},
     };
     open_node_with_etcdd(1);

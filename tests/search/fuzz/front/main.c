@@ -229,7 +229,7 @@ static void run(uint64_t seed)
     alarm(RUN_S_MAX);
     world.chance.state = seed;
     start();
-    front->node_state.version_min = seed % 4 ? MESSAGES_VERSION : 0; /* 0: during an upgrade */
+    front->node_state.version_min = seed % 4 ? MESSAGES_VERSION : MESSAGES_VERSION_MIN;
     has_faults = world_one_in(2);
     clients_open(&front->server);
     run_for(seed % LONG_EVERY ? BUSY_MS >> (2 + world_below(4)) : BUSY_MS, NULL);

@@ -255,69 +255,6 @@ END_TEST
 
 /* ---- other releases ---- */
 
-static void apply_wrapped(bool has_author)
-{
-    struct buffer bytes = {0};
-    if (has_author)
-        envelope_encode(&bytes,
-                        &(struct envelope){.author = (const uint8_t *)"admin", .author_bytes = 5});
-    else
-        envelope_encode(&bytes, &(struct envelope){.work_limit = WORK_MAX});
-    command_encode(&bytes, &(struct command){.operation = COMMAND_PUT,
-                                             .key = (const uint8_t *)"limited",
-                                             .key_bytes = 7});
-    apply_entry(&(struct apply_entry){
-        .term = 1, .kind = ENTRY_COMMAND, .data = bytes.bytes, .data_bytes = bytes.length});
-    buffer_free(&bytes);
-    wait_for(store_applied_index(node.store));
-}
-
-/* Release 0.4 must be able to read the last two records. */
-static unsigned count_fences(void)
-{
-    char path[ARCHIVE_PATH_BYTES_MAX];
-    struct backup_reader reader;
-    struct backup_record record;
-    struct error error;
-    unsigned count = 0, blocks_after = 0;
-    archive_path(path, backup_folder(), ARCHIVE_LOG, 0);
-    ck_assert_int_eq(archive_reader_open(&reader, path), 0);
-    while (!backup_read_record(&reader, &record, &error)) {
-        count += record.kind == BACKUP_FENCE;
-        blocks_after = record.kind == BACKUP_FENCE ? 0 : blocks_after + 1;
-    }
-    archive_reader_close(&reader);
-    ck_assert_uint_ge(blocks_after, 2);
-    return count;
-}
-
-START_TEST(test_archive_has_a_fence_before_work_limits)
-{
-    unsigned count;
-    node_begin(1ull << 30);
-    wait_for(0);
-    apply_until(105);
-    wait_for(105);
-    ck_assert_uint_eq(count_fences(), 0);
-    apply_wrapped(false);
-    ck_assert_uint_eq(count_fences(), 1);
-    apply_wrapped(false);
-    ck_assert_uint_eq(count_fences(), 1);
-    node_close(true);
-    node_open(1ull << 30);
-    apply_wrapped(true);
-    ck_assert_uint_eq(count_fences(), 2);
-    apply_until(200);
-    wait_for(200);
-    ck_assert_uint_eq(last_range(&count).first.index, 0);
-    ck_assert_uint_eq(count, 1);
-    for (uint64_t index = 105; index <= 109; index++)
-        check_index(index);
-    check_time(begin_ms + 150 * STEP_MS + 3);
-    node_end();
-}
-END_TEST
-
 /* Without members. */
 static void apply_version_min_of(uint16_t version)
 {
@@ -412,7 +349,6 @@ START_TEST(test_archive_does_not_restore_entries_of_a_later_release)
 END_TEST
 
 UNIT_MAIN("archive", test_archive_restores_the_author_of_an_expiry,
-          test_archive_has_a_fence_before_work_limits,
           test_archive_does_not_restore_entries_of_a_later_release,
           test_archive_restores_every_kind_of_moment,
           test_archive_finds_a_time_although_a_leader_was_a_little_late,
