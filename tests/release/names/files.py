@@ -104,27 +104,22 @@ def back_up(build, node, folder):
 
 
 def write(build, archive, folder):
-    has_backups, targets = "backup_dir" in names.keys_of(build), []
-    has_users = "etcd_trust_client_ca" in names.keys_of(build)  # of the same release
+    targets = []
     (folder / "continuous").mkdir()
     for prefix in ("checkpointed", "logged"):
         with running(build, folder, backup_dir=folder / "continuous") as node:
-            targets += write_keys(node, prefix) + (write_others(node, prefix) if has_backups else [])
-            targets += write_versions(node, prefix) if "etcd_addr" in names.keys_of(build) else []
+            targets += write_keys(node, prefix) + write_others(node, prefix) + write_versions(node, prefix)
             if prefix == "logged":
                 (folder / "reads.json").write_text(json.dumps({target: read(node, target) for target in targets}))
-            if has_users:
-                users.write(node, prefix)
-                (folder / "users.json").write_text(json.dumps(users.read(node)))
+            users.write(node, prefix)
+            (folder / "users.json").write_text(json.dumps(users.read(node)))
             if prefix == "logged":
-                if has_backups:
-                    back_up(build, node, folder)
+                back_up(build, node, folder)
                 run(f"{build}/conure-repl", "--data-dir", node.data, "put", "last", "1")
                 node.kill()
-            elif has_users:
+            else:
                 users.disable(node)
-    run("tar", "-cJf", archive, "-C", folder, "--exclude=node1/run", "node1", "reads.json",
-        *(BACKUPS if has_backups else ()), *["users.json"] * has_users)
+    run("tar", "-cJf", archive, "-C", folder, "--exclude=node1/run", "node1", "reads.json", *BACKUPS, "users.json")
 
 
 def contains(found, expected):

@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
-"""Checks that this build still has every name that a release had, because programs of users contain these names.
+"""Checks that this build still has the names of the previous release, because programs that follow its manual use them.
 
 usage: names.py BUILD           prints what is missing, and fails
-       names.py BUILD --write   adds the names of BUILD to released.txt; do this with the build of each release
+       names.py BUILD --write   replaces released.txt by the names of BUILD; do this with the build of each release
+
+To remove a name on purpose, delete its lines from released.txt. If the manual of the previous release shows the name,
+also say in the changelog what to use instead.
 
 The programs themselves say which names they have: in --help, in the answers of two running nodes, in their metrics and
 their openapi.json, and in the results of commands. released.txt has one name in each line, after its kind:
@@ -92,10 +95,8 @@ SHELL_TOKENS = ["token create names --all", "token list", "token delete names"]
 # ---- --help ----
 
 def run(build, program, *arguments):
-    """What the program prints; "" if it fails or does not exist."""
+    """What the program prints; "" if it fails."""
     path = os.path.join(build, program)
-    if not os.path.exists(path):
-        return ""
     done = subprocess.run([path, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           stdin=subprocess.DEVNULL, timeout=60, check=False)
     return "" if done.returncode else done.stdout.decode(errors="replace")
@@ -178,10 +179,7 @@ def names_in_openapi(document):
 # ---- running nodes ----
 
 def make_node(build, folder, name, **settings):
-    """It has a configuration file, with only the keys that the release of `build` knows."""
-    known = keys_of(build)
-    return Node(build, name=name, folder=folder, source="file", has_etcd="etcd_addr" in known,
-                **{key: value for key, value in settings.items() if key in known})
+    return Node(build, name=name, folder=folder, source="file", **settings)
 
 
 def ask(node, method, target, body=None, headers=None):
@@ -222,8 +220,6 @@ def names_in_answers(node, document):
     templates, lease = {re.sub(r"\{.*", "", path): path for path in document["paths"]}, "0"
     for method, target, body, headers in REQUESTS:
         path = templates.get(re.sub(r"^(/\w+/).*", r"\1", target.split("?")[0])) or templates.get(target.split("?")[0])
-        if method.lower() not in document["paths"].get(path, {}):
-            continue  # an older release has fewer
         status, found, text = ask(node, method, target.replace("{lease}", lease), body, headers)
         lease = (re.findall(r'"(?:lease|id)":(\d+)', text) or [lease])[0]
         names = [*found, *(names_in_text(text) if path != "/backup" else [])]
@@ -269,8 +265,7 @@ def collect(build, released, seconds):
     names = {*names_in_help(build), *names_of_reasons()}
     with tempfile.TemporaryDirectory(prefix="conure-names-") as folder:
         os.mkdir(f"{folder}/backup")
-        # `proxy` is the former name of `forward`.
-        with make_node(build, folder, "node1", backup_dir=f"{folder}/backup", follower_mode="proxy") as first, \
+        with make_node(build, folder, "node1", backup_dir=f"{folder}/backup", follower_mode="forward") as first, \
                 make_node(build, folder, "node2", seeds=f"[{first.url}]", **self_signed(folder, "-days", "5")) as other:
             names |= {*etcd_names.names_at(first.etcd), *names_in_results(build, first, SHELL_TOKENS)}
             wait_for_status(first)
@@ -284,15 +279,13 @@ def collect(build, released, seconds):
 
 
 def main():
-    build, is_written = sys.argv[1], "--write" in sys.argv
+    build = sys.argv[1]
+    if "--write" in sys.argv:
+        with open(RELEASED, "w", encoding="utf-8") as file:
+            file.writelines(f"{name}\n" for name in sorted(collect(build, None, WRITE_SECONDS)))
+        return 0
     with open(RELEASED, encoding="utf-8") as file:
         released = {*file.read().splitlines()}
-    if is_written:
-        names = collect(build, None, WRITE_SECONDS) | released
-        with open(RELEASED, "w", encoding="utf-8") as file:
-            file.writelines(f"{name}\n" for name in sorted(names))
-        print(f"{len(names)} names, {len(names - released)} of them new")
-        return 0
     missing = released - collect(build, released, PATIENCE_S)  # some fields appear only after a few seconds
     for name in sorted(missing):
         print(f"missing: {name}")
