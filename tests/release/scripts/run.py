@@ -65,6 +65,7 @@ def prepare(old, build, tests):
     for client in Path(__file__).resolve().parents[3].glob("deploy/clients/conuredb.*"):
         if (released := old.parent / "source/deploy/docs/examples" / client.name).exists():
             originals[released] = client
+    originals = {copy: original for copy, original in originals.items() if original.exists()}  # a program may be gone
     for copy, original in originals.items():
         copy.unlink(missing_ok=True)
         shutil.copy(original, copy)
