@@ -1,6 +1,6 @@
 # Alert rules for Prometheus. The job that reads /metrics of all nodes of a cluster is named `conuredb`, or begins with it if
 # there are several clusters. The annotation `runbook` names a page of the manual, which is installed in
-# /usr/share/doc/conuredb. `section` is its former heading in deploy/OPERATING.md.
+# /usr/share/doc/conuredb.
 #
 # A critical alert means that requests fail or data is wrong. Clients are expected to continue at another node, so the
 # trouble of a minority is only a warning.
@@ -19,7 +19,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ with $labels.daemon }}{{ . }} responds on no node{{ else }}Prometheus reaches no node{{ end }} of {{ $labels.job }}'
-          section: Most nodes are lost
           runbook: deploy/docs/quorum-loss.md
 
       - alert: ConureNoLeader
@@ -28,7 +27,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'neither {{ $labels.instance }} nor another node knows a leader: writes fail'
-          section: Most nodes are lost
           runbook: deploy/docs/quorum-loss.md
 
       # Followers with a full disk still append to their logs, so one voter with space keeps the cluster writable.
@@ -41,7 +39,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'the disk of {{ $labels.instance }} is full or its data is damaged, and no other voter can store writes'
-          section: If the disk is full
           runbook: deploy/docs/troubleshooting.md#disk-full
 
       # `for` is longer than the range, so one burst of errors, as in a failover, does not suffice.
@@ -61,7 +58,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value | humanizePercentage }} of the writes, or of all requests, to the {{ $labels.api }} API of {{ $labels.job }} fail'
-          section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
       - alert: ConureQuotaReached
@@ -69,7 +65,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has reached its quota, so new keys are refused'
-          section: If the quota is reached
           runbook: deploy/docs/quota.md#when-the-quota-is-reached
 
       - alert: ConureDataDiffers
@@ -77,7 +72,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'the data of {{ $labels.instance }} differs from that of other members: do not restore or recover from it'
-          section: Replace a machine or a disk
           runbook: deploy/docs/damage.md#members-with-different-data
 
       # ---- requests are slow, or the next failure may affect clients ----
@@ -90,7 +84,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'p99 latency is {{ $value | humanizeDuration }}'
-          section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
       - alert: ConureDiskSlow
@@ -99,7 +92,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'p99 of fsync on {{ $labels.instance }} is {{ $value | humanizeDuration }}'
-          section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#slow-disk
 
       # One alert for the node, because its conditions may alternate. The quota and the daemons have their own alerts.
@@ -113,7 +105,6 @@ groups:
           summary: >-
             {{ $labels.instance }} is degraded:{{ range printf "conure_node_condition{job=%q,instance=%q} == 1"
             $labels.job $labels.instance | query | sortByLabel "condition" }} {{ .Labels.condition }}{{ end }}
-          section: Monitoring
           runbook: deploy/docs/monitoring.md#degraded-nodes
 
       - alert: ConureNodeDown
@@ -124,7 +115,6 @@ groups:
           summary: >-
             {{ $labels.instance }} does not respond{{ with printf "conure_raft_snapshot_received_bytes{job=%q} > 0" $labels.job | query }}.
             If it is {{ . | first | label "receiver" }}, keep it running: a new node refuses scrapes until it has its snapshot{{ end }}
-          section: If a member cannot be reached
           runbook: deploy/docs/troubleshooting.md#unreachable-member
 
       - alert: ConureTargetsMissing
@@ -135,7 +125,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Prometheus lacks a target for {{ with $labels.job }}a member of {{ . }}{{ else }}any job named conuredb{{ end }}'
-          section: Monitoring
           runbook: deploy/docs/monitoring.md#prometheus-and-grafana
 
       # If a node is down, ConureNodeDown says so.
@@ -145,7 +134,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}'
-          section: If a member cannot be reached
           runbook: deploy/docs/troubleshooting.md#unreachable-member
 
       - alert: ConureNodeBehind
@@ -156,7 +144,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has yet to apply {{ $value }} changes'
-          section: If requests fail or are slow
           runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
       - alert: ConureDaemonDown
@@ -165,7 +152,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.daemon }} of {{ $labels.instance }} does not respond'
-          section: If a daemon does not run
           runbook: deploy/docs/troubleshooting.md#daemon-down
 
       - alert: ConureDaemonRestarts
@@ -173,7 +159,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.daemon }} of {{ $labels.instance }} is in a crash loop'
-          section: If a daemon does not run
           runbook: deploy/docs/troubleshooting.md#daemon-down
 
       - alert: ConureDiskAlmostFull
@@ -182,7 +167,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the disk of {{ $labels.instance }} is almost full'
-          section: If the disk is full
           runbook: deploy/docs/troubleshooting.md#disk-full
 
       - alert: ConureQuotaAlmostReached
@@ -191,7 +175,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
-          section: If the quota is reached
           runbook: deploy/docs/quota.md#when-the-quota-is-reached
 
       - alert: ConureQuotaDiffers
@@ -200,7 +183,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the nodes of {{ $labels.job }} have different quotas, so a failover changes the limit'
-          section: If the quota is reached
           runbook: deploy/docs/quota.md#set-a-quota
 
       # A full disk has its own alerts, and another remedy.
@@ -209,7 +191,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} drops revisions that etcd clients have not compacted'
-          section: If history is dropped
           runbook: deploy/docs/troubleshooting.md#history-dropped
 
       - alert: ConureRepaired
@@ -217,7 +198,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has found damaged files, and begun {{ $value }} repairs: check its disk'
-          section: Damaged files
           runbook: deploy/docs/damage.md#repair
 
       - alert: ConureBackupIncomplete
@@ -226,7 +206,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the continuous backup of {{ $labels.instance }} lacks the latest changes'
-          section: Restore an earlier moment
           runbook: deploy/docs/point-in-time.md
 
       - alert: ConureCertificateExpires
@@ -234,7 +213,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          section: Encryption
           runbook: deploy/docs/tls.md
 
       - alert: ConureClientCertificateExpires
@@ -242,5 +220,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          section: Client certificates
           runbook: deploy/docs/rotation.md#client-certificates

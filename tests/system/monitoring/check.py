@@ -3,7 +3,7 @@
 
 usage: check.py SOURCE_ROOT BUILD
 
-Every metric that they use must be in /metrics of a real node, and every section that an alert names in OPERATING.md. If
+Every metric that they use must be in /metrics of a real node, and every alert must name a runbook. If
 promtool is on the PATH, it also checks that page, parses the queries of the dashboard, and evaluates the rules on invented
 series. situations.py does that with real faults.
 """
@@ -124,21 +124,16 @@ def check_writes_are_counted(build):
                         lambda: re.findall(r"writes_total{api.* (.*)", node.ask("GET", "/metrics")) == ["1"] * 4)
 
 
-def check_names(rules, dashboard, operating, metrics):
+def check_names(rules, dashboard, metrics):
     findings = []
     for where, text in (("alerts.yml", rules), ("dashboard.json", dashboard)):
         for name in sorted(set(re.findall(r"\bconure_\w+", text))):
             if re.sub(r"_(bucket|sum|count)$", "", name) not in metrics:
                 findings.append(f"{where} uses {name}, which is not in /metrics")
     alerts = re.findall(r"- alert: (\w+)(.*?)(?=- alert:|\Z)", rules, re.S)
-    headings = re.findall(r"^#+ (.*)", operating, re.M)
     for alert, body in alerts:
-        section = re.search(r"^ +section: (.*)", body, re.M)
-        if not section or section[1] not in headings:
-            findings.append(f"{alert} names no section of OPERATING.md")
-        runbook = re.search(r"^ +runbook: deploy/(.*)", body, re.M)
-        if not runbook or f"]({runbook[1]})" not in operating:
-            findings.append(f"{alert} names no runbook to which OPERATING.md links")
+        if not re.search(r"^ +runbook: deploy/docs/", body, re.M):  # docs_links checks the page
+            findings.append(f"{alert} names no runbook")
         if not any(alert.removeprefix("Conure") in firing.split() for firing, _ in CASES):
             findings.append(f"{alert} is not tested")
     return findings
@@ -166,8 +161,7 @@ def joining_test():
     return invented_test("NodeDown", {"up{1}": 1, "up{2}": 0, 'raft_snapshot_received_bytes{1,receiver="n2"}': 9}) | {
         "alert_rule_test": [{"alertname": "ConureNodeDown", "eval_time": "5m", "exp_alerts": [{
             "exp_labels": {"job": "conuredb", "instance": "node2", "severity": "warning"},
-            "exp_annotations": {"summary": summary, "section": "If a member cannot be reached",
-                                "runbook": "deploy/docs/troubleshooting.md#unreachable-member"}}]}]}
+            "exp_annotations": {"summary": summary, "runbook": "deploy/docs/troubleshooting.md#unreachable-member"}}]}]}
 
 
 def dashboard_test():
@@ -186,12 +180,11 @@ def run_promtool(monitoring, tests):
 def main():
     root, build = sys.argv[1:3]
     monitoring = f"{root}/deploy/monitoring"
-    rules, dashboard, operating = (open(f"{root}/deploy/{path}").read() for path in (
-        "monitoring/alerts.yml", "monitoring/dashboard.json", "OPERATING.md"))
+    rules, dashboard = (open(f"{monitoring}/{name}").read() for name in ("alerts.yml", "dashboard.json"))
     check_writes_are_counted(build)
     page = metrics_of_a_node(build)
-    findings = check_names(rules, dashboard, operating, set(re.findall(r"^# HELP (\w+)", page, re.M)))
-    print("\n".join(findings) or "All metrics and sections exist.")
+    findings = check_names(rules, dashboard, set(re.findall(r"^# HELP (\w+)", page, re.M)))
+    print("\n".join(findings) or "All metrics exist.")
     if findings:
         sys.exit(1)
     if not shutil.which("promtool"):
