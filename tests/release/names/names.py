@@ -240,7 +240,8 @@ def names_in_results(build, node, commands):
     lease = "0"
     for command in commands:
         where = ("--data-dir", node.data) if commands is SHELL_TOKENS else ("--server", node.url)
-        text = run(build, "conure-repl", *where, "--json", *command.format(lease=lease).split())
+        form = () if command.endswith(" -- env") else ("--json",)
+        text = run(build, "conure-repl", *where, *form, *command.format(lease=lease).split())
         lease = (re.findall(r'^{"id":(\d+)', text) or [lease])[0]
         names = {"(success)", *names_in_text(text)} if text else []
         yield from (f"answer conure-repl {command}: {name}" for name in names)
