@@ -23,7 +23,8 @@ OLD = "6449ce30a9fcec96f5567ea52c5dae8b349c4acc"
 UNTYPED = "40f8bf67e8fc4e6cacb51743bd7c2e939ce4919a"  # as OLD, for ESLint, tsc and mypy
 
 ESLINT = ["eslint", "--format=unix", "--no-eslintrc", "--config=.eslintrc.json"]
-DEBIAN_MODULES = {"NODE_PATH": "/usr/share/nodejs:/usr/lib/nodejs"}  # for a Node.js that is not Debian's
+# Debian's modules for a Node.js that is not Debian's, and the client for the examples that import it.
+MODULES = {"NODE_PATH": "/usr/share/nodejs:/usr/lib/nodejs", "MYPYPATH": "deploy/clients"}
 TSC = ["tsc", "--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022",
        "--module", "es2022", "--moduleResolution", "node", "--pretty", "false"]
 MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--no-warn-return-any", "--follow-imports=silent",
@@ -127,7 +128,7 @@ def run(root, command):
     """Returns what the command prints, or None if it has found nothing."""
     try:
         result = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                                env=os.environ | DEBIAN_MODULES)
+                                env=os.environ | MODULES)
     except FileNotFoundError:
         return f"{command[0]} is not installed: sh deploy/packages.sh lint installs it"
     if command[0] == "tsc" and result.stdout:
