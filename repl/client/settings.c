@@ -105,22 +105,24 @@ static int use_credentials(const struct settings *settings, struct options *opti
 static int read_variables(struct options *options, const char **ret_name, struct error *error)
 {
     const char *plural = getenv("CONURE_SERVERS"), *singular = environment_get("server");
-    struct url_servers other;
+    struct url_servers other = {};
     struct error reason = {""};
     if (!plural && !singular)
         return 0;
     *ret_name = plural ? "CONURE_SERVERS" : "CONURE_SERVER";
     if (url_parse_servers(plural ? plural : singular, &options->servers, &reason))
         return error_set(error, -EINVAL, "%s: %s", *ret_name, reason.text);
-    if (plural && singular &&
-        (url_parse_servers(singular, &other, nullptr) ||
-         !url_servers_contain(&options->servers, &other)))
+    if (plural && singular && url_parse_servers(singular, &other, &reason))
+        return error_set(error, -EINVAL, "CONURE_SERVER: %s", reason.text);
+    if (options_want_tls(options)) {
+        url_prefer_https(&options->servers);
+        url_prefer_https(&other);
+    }
+    if (!url_servers_contain(&options->servers, &other))
         return error_set(error, -EINVAL,
                          "CONURE_SERVER names a server that is not in CONURE_SERVERS: unset one of "
                          "them, or use --server");
     options->has_servers = true;
-    if (options_want_tls(options))
-        url_prefer_https(&options->servers);
     return 0;
 }
 

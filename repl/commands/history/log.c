@@ -2,6 +2,7 @@
  * the last ones, and prints them in the opposite order. */
 #include "repl/commands/history/log.h"
 
+#include "common/config/moment.h"
 #include "common/json_bytes.h"
 #include "repl/client/changes.h"
 #include "repl/commands/functions.h"
@@ -202,8 +203,10 @@ static void log_on_change(void *context, const struct record *record)
 
 /* Reads ever more of the revisions after `since`, until it has more changes than it shows. So recent
  * changes do not need the whole history. A search cannot begin among the revisions that a restore has
- * skipped, but a wider one can pass them. */
-static int log_search(struct log *log, struct changes *changes, uint64_t since)
+ * skipped, but a wider one can pass them. If the history begins after `since`, the search ends and
+ * sets *ret_oldest, unless that is nullptr. */
+static int log_search(struct log *log, struct changes *changes, uint64_t since,
+                      uint64_t *ret_oldest)
 {
     for (uint64_t revisions = REPL_LOG_FIRST_REVISIONS;; revisions *= 8) {
         uint64_t oldest;
@@ -213,6 +216,10 @@ static int log_search(struct log *log, struct changes *changes, uint64_t since)
         int exit_code = changes_read(changes, &oldest);
         if (exit_code || (!oldest && (is_all || log->count > log->versions_max)))
             return exit_code;
+        if (oldest && is_all && ret_oldest) {
+            *ret_oldest = oldest;
+            return EXIT_CODE_OK;
+        }
         if (oldest && is_all) { /* the changes of that revision may be available, too */
             since = oldest - 1 > changes->after ? oldest - 1 : changes->after + 1;
             revisions /= 8;
@@ -233,17 +240,23 @@ static int log_request_changes(struct log *log)
                               .query = "&keys_only=true&times=true&authors=true",
                               .on_change = log_on_change,
                               .context = log};
+    struct moment parsed;
     uint64_t since = 0, oldest = 0;
     int exit_code = changes_find_revision(invocation, changes.prefix, NULL, &changes.until, NULL);
     if (!exit_code && moment)
         exit_code = changes_find_revision(invocation, changes.prefix, moment, &since, &oldest);
-    if (oldest > 1) /* before revision 1, nothing has changed */
+    /* The changes since a revision may be available although the keys at that revision are not. */
+    if (oldest && moment_parse(moment, &parsed) && parsed.kind == MOMENT_REVISION) {
+        since = parsed.value;
+        oldest = 0;
+    }
+    if (!exit_code && oldest <= 1) /* before revision 1, nothing has changed */
+        exit_code = log_search(log, &changes, since, moment && !oldest ? &oldest : nullptr);
+    if (!exit_code && oldest > 1)
         exit_code = FAIL(invocation, EXIT_CODE_FAILURE,
                          "the history begins later, at revision %" PRIu64
                          "; to list what it has, use --limit N instead of --since",
                          oldest);
-    if (!exit_code)
-        exit_code = log_search(log, &changes, since);
     buffer_free(&prefix);
     if (!exit_code && !log->count)
         return FAIL(invocation, EXIT_NOT_FOUND,

@@ -152,39 +152,45 @@ static int restore(const struct invocation *invocation, const struct version *ve
     return exit_code ? exit_code : print_ok(invocation);
 }
 
-/* The plan only serves the notes. Returns an exit code, which is not 0 if the user wants no permanent key. */
-static int check_notes(const struct invocation *invocation, const struct versions *versions)
-{
-    struct undo_plan plan = {.invocation = invocation,
-                             .patterns = {{.text = invocation->words[1]}},
-                             .patterns_count = 1};
-    invocation->session->is_muted = true;
-    int exit_code = undo_plan_make(&plan, versions->at ? versions->at : versions->before);
-    invocation->session->is_muted = false;
-    bool writes = !is_same(&versions->older, &versions->newer);
-    bool may_lose_expiry = exit_code && writes && versions->older.revision[0];
-    if (may_lose_expiry)
-        WARN(invocation, "cannot read the key's changes; if it has a lease or TTL, it loses that");
-    if (!exit_code && writes)
-        may_lose_expiry = undo_note_keys(&plan);
-    if (!exit_code && versions->at)
-        undo_note_moment(&plan, versions->at);
-    undo_plan_free(&plan);
-    return may_lose_expiry ? question_ask(invocation) : EXIT_CODE_OK;
-}
-
-/* Without the program diff, the command does not show what it changes. */
-static int show_and_restore(const struct invocation *invocation, const struct versions *versions)
+/* The plan knows the leases of the key. Without it, the revert needs consent. Without the program diff,
+ * the command does not show what it changes. */
+static int show_and_restore(const struct invocation *invocation, const struct versions *versions,
+                            const struct undo_plan *plan)
 {
     struct replaced replaced = {1, invocation->words[1].length + versions->newer.value.length};
-    if (!invocation->options->json || invocation->options->dry_run)
+    bool gained_expiry =
+        plan && plan->count && plan->keys[0]->verdict == UNDO_WRITE && versions->older.revision[0];
+    bool writes = !is_same(&versions->older, &versions->newer) || gained_expiry;
+    bool may_lose_expiry = writes && versions->older.revision[0];
+    if (writes && (!invocation->options->json || invocation->options->dry_run))
         (void)print_difference(invocation, &versions->newer, &versions->older);
-    int exit_code = check_notes(invocation, versions);
+    if (may_lose_expiry && !plan)
+        WARN(invocation, "cannot read the key's changes; if it has a lease or TTL, it loses that");
+    else if (may_lose_expiry)
+        may_lose_expiry = undo_note_keys(plan);
+    if (plan && versions->at)
+        undo_note_moment(plan, versions->at);
+    if (!writes)
+        return FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
+    int exit_code = may_lose_expiry ? question_ask(invocation) : EXIT_CODE_OK;
     if (!exit_code && versions->newer.revision[0])
         exit_code = undoable_check(invocation, replaced);
     if (exit_code || invocation->options->dry_run)
         return exit_code;
     return restore(invocation, &versions->older, &versions->newer);
+}
+
+static int revert_key(const struct invocation *invocation, const struct versions *versions)
+{
+    struct undo_plan plan = {.invocation = invocation,
+                             .patterns = {{.text = invocation->words[1]}},
+                             .patterns_count = 1};
+    invocation->session->is_muted = true;
+    bool has_plan = !undo_plan_make(&plan, versions->at ? versions->at : versions->before);
+    invocation->session->is_muted = false;
+    int exit_code = show_and_restore(invocation, versions, has_plan ? &plan : nullptr);
+    undo_plan_free(&plan);
+    return exit_code;
 }
 
 /* Without patterns, a second operand is the moment. */
@@ -229,11 +235,8 @@ int command_revert(const struct invocation *invocation)
         exit_code = FAIL(invocation, EXIT_NOT_FOUND,
                          "no such key, then or now: for many keys, add --deleted, --author, "
                          "--glob or --prefix");
-    } else if (!exit_code && is_same(&versions.older, &versions.newer)) {
-        (void)check_notes(invocation, &versions);
-        exit_code = FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
     } else if (!exit_code) {
-        exit_code = show_and_restore(invocation, &versions);
+        exit_code = revert_key(invocation, &versions);
     }
     versions_free(&versions);
     return exit_code;

@@ -40,7 +40,7 @@ static void note_key(const struct undo_plan *plan, const struct undo_key *key)
              " %s%s%s",
              name, key->newer_revision, has_escapes ? "-e " : "", name[1] == '-' ? "-- " : "",
              name);
-    else if (key->loses_own_ttl)
+    else if (key->had_own_ttl)
         WARN(plan->invocation,
              "%s is written without its TTL, and will not expire; put --ttl sets a new one", name);
     else

@@ -236,13 +236,13 @@ static int drop_leases(const struct undo_plan *plan)
     for (size_t i = 0; !exit_code && i < plan->count; i++) {
         struct undo_key *key = plan->keys[i];
         uint64_t revision = 0;
+        if (key->verdict == UNDO_SAME_VALUE && !key->change.lease) { /* it may have got an expiry */
+            exit_code = listing_seek(&now, buffer_bytes(&key->change.key), &revision);
+            key->verdict = revision && now.record.lease ? UNDO_WRITE : UNDO_DONE;
+        }
         if (key->change.is_delete || (key->verdict != UNDO_WRITE && !is_key))
             continue;
-        if (key->change.revision)
-            exit_code = listing_seek(&now, buffer_bytes(&key->change.key), &revision);
-        uint64_t present = revision ? now.record.lease : 0;
-        key->lost_lease = present ? present : key->change.lease;
-        key->loses_own_ttl = present ? record_is_own_lease(present, revision) : key->had_own_ttl;
+        key->lost_lease = key->change.lease;
         key->change.lease = 0;
     }
     listing_free(&now);

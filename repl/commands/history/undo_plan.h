@@ -35,8 +35,7 @@ struct undo_key {
     bool was_selected;        /* the options select one of its changes */
     bool has_several_authors; /* since it last had the old value */
     bool had_own_ttl;
-    uint64_t lost_lease; /* it is written without this one, which it has or else had; 0: none */
-    bool loses_own_ttl;
+    uint64_t lost_lease; /* it is written without this one, which the old version had; 0: none */
 };
 
 struct undo_plan {

@@ -34,6 +34,10 @@ static int convert(iconv_t converter, const struct buffer *text, const char *enc
     bool is_valid = iconv(converter, &from, &left, &to, &space) != (size_t)-1 &&
                     iconv(converter, nullptr, nullptr, &to, &space) != (size_t)-1;
     into->length = (size_t)(to - (char *)into->bytes);
+    if (is_valid &&
+        ((import_begins_with(text, "\uFEFF") && !import_begins_with(into, "\uFEFF")) ||
+         import_begins_with(into, "\xef\xbf\xbe"))) /* the mark with its bytes swapped */
+        return error_set(error, -EINVAL, "its byte order mark says that it is not %.60s", encoding);
     return is_valid ? 0
                     : error_set(error, -EINVAL, "line %" PRIu64 ": this is not %.60s",
                                 1 + import_count_lines(into->bytes, into->length), encoding);

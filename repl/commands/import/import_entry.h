@@ -5,6 +5,8 @@
 #include "common/json.h"
 #include "common/text_file.h"
 
+#include <string.h>
+
 struct import_entry {
     uint64_t line;               /* where it begins */
     struct json_text key, value; /* until the next entry is read */
@@ -16,3 +18,8 @@ enum import_outcome { IMPORT_END = 1 };
 
 #define IMPORT_NOT_UTF8                                                                            \
     "this is not UTF-8: save the file in UTF-8, or name its encoding, as in --encoding ISO-8859-1"
+
+static inline bool import_begins_with(const struct buffer *text, const char *begin)
+{
+    return text->length >= strlen(begin) && !memcmp(text->bytes, begin, strlen(begin));
+}

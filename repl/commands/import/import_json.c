@@ -21,11 +21,6 @@ static int fail(const struct import_json *json, struct error *error, const char 
 
 static const char list_of_etcd[] = "\"kvs\":[";
 
-static bool begins_with(const struct buffer *text, const char *begin)
-{
-    return text->length >= strlen(begin) && !memcmp(text->bytes, begin, strlen(begin));
-}
-
 static bool ends_with(const struct buffer *text, const char *end)
 {
     size_t length = strlen(end);
@@ -300,8 +295,8 @@ int import_json_next(struct import_json *json, struct import_entry *ret_entry, s
         int code = read_object(json, error);
         if (code)
             return code;
-        bool is_empty_export = begins_with(&json->text, "{\"count\":0,\"more\":") ||
-                               begins_with(&json->text, "{\"header\":{\"cluster_id\":");
+        bool is_empty_export = import_begins_with(&json->text, "{\"count\":0,\"more\":") ||
+                               import_begins_with(&json->text, "{\"header\":{\"cluster_id\":");
         const char *why = parse(json, &object);
         json->is_foreign = !object.is_like_entry && !(object.has & (1u << END | 1u << PROBLEM));
         if (why)

@@ -187,12 +187,14 @@ int import_writer_add(struct import_writer *writer, const struct import_entry *e
     if (writer->count == REPL_IMPORT_KEYS || is_in_group(writer, &entry->key) ||
         (writer->count && writer->bytes.length + bytes > REPL_IMPORT_BYTES))
         exit_code = import_writer_flush(writer);
+    if (exit_code)
+        return exit_code;
     writer->items[writer->count++] =
         (struct import_item){writer->bytes.length, entry->key.length, entry->value.length};
     writer->has_value = writer->has_value || entry->has_value;
     buffer_append(&writer->bytes, entry->key.bytes, entry->key.length);
     buffer_append(&writer->bytes, entry->value.bytes, entry->value.length);
-    return exit_code;
+    return EXIT_CODE_OK;
 }
 
 /* ---- the result ---- */

@@ -212,7 +212,8 @@ class Options(unittest.TestCase):
                      "revert a --hex", "revert a 5 --at 6", "revert a 5 --prefix --at 6", "diff a 5 --at 6",
                      "delete a --dry-run", "import a.env --prefix", "token list --all", "lease show 1 --limit 1",
                      "pull a out --retries 1", "put a b --version", "get a --server :1 --data-dir .",
-                     "env a --allow-empty --require-keys -- true", "log a --since 1"):
+                     "env a --allow-empty --require-keys -- true", "log a --since 1",
+                     "log --author a --author b", "import a.env --prefix a --prefix=b"):
             with self.subTest(line), Recorder(self.node.url) as relay:
                 self.assertEqual((*self.run_line(line, relay)[:2], relay.sent), (2, "", b""))
 
@@ -221,7 +222,10 @@ class Options(unittest.TestCase):
                                      ("--lease=1", "delete a --prefix", 2), ("--ttl=1h", "token create t --all", 2),
                                      ("--ttl=1h", "copy a b", 2), ("--at=1", "backup saved", 2),
                                      ("--ttl=1h", "token list", 0), ("--lease=1", "delete a", 0),
-                                     ("--json", "help", 0)):
+                                     ("--json", "help", 0), ("--dry-run", "pull a out", 2),
+                                     ("--dry-run", "env a -- true", 2), ("--dry-run", "backup saved", 2),
+                                     ("--exclude=a", "delete b --prefix", 2), ("--exclude=a", "pull a out", 2),
+                                     ("--at=1", "env a -- true", 2), ("--no-diff", "revert a", 2)):
             with self.subTest(f"{option} {line}"), Recorder(self.node.url) as relay:
                 done = subprocess.run([f"{BUILD}/conure-repl", "--server", relay.url, option], input=line, text=True,
                                       capture_output=True, env={"CONURE_TOKEN": self.token})

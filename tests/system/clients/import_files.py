@@ -176,6 +176,10 @@ class Formats(Case):
         self.check(["--format=env", "--encoding=UTF-16LE"], {}, b"A\0=\x001", "line 1: this is not UTF-16LE", 1)
         self.check(["--format=env", "--encoding=latin1"], {}, b"", "there is nothing in it", 1)
         self.check(["--format=csv", "--encoding=latin1"], {}, b"#" * ((64 << 20) + 1), "up to 64 MiB", 1)
+        for encoding, text in ("latin1", "\ufeffA=ä".encode()), ("UTF-16BE", "\ufeffA=1".encode("utf-16le")):
+            self.check(["--format=properties", "--encoding", encoding], {}, text, "byte order mark", 1)
+        self.check(["--format=env", "--encoding=utf8"], {"A": "ä"}, "\ufeffA=ä")
+        self.check(["--format=env"], {}, "A=1".encode("utf-16"), "add --encoding UTF-16", 1)
         for encoding in "klingon", "", "ascii//IGNORE":
             self.check(["--format=env", "--encoding", encoding], {}, "A=1", "is not known", 1)
 
@@ -194,8 +198,10 @@ class Formats(Case):
             self.check([], {}, empty)
 
     def test_a_late_loss_stops_before_its_key(self):
-        lines = [json.dumps({"key": f"{i:03}", "value": "v", "ttl": 5 * (i == 600)}) + "\n" for i in range(700)]
-        self.check([], {f"{i:03}": "v" for i in range(500)}, "".join(lines), "500 keys were written", 1)
+        for late, written in (499, 0), (500, 0), (600, 500), (1000, 500):
+            lines = [json.dumps({"key": f"{i:04}", "value": "v", "ttl": 5 * (i == late)}) + "\n" for i in range(1100)]
+            self.check([], {f"{i:04}": "v" for i in range(written)}, "".join(lines),
+                       f": {written} keys were written" if written else "add --yes\n", 1)
 
     def test_dry_run_and_if_absent(self):
         for name, text in (("json", '{"A":1,"B":2,"C":3}'), ("yaml", "{A: 1, B: 2, C: 3}"), ("env", "A=1\nB=2\nC=3"),

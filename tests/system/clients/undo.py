@@ -258,9 +258,12 @@ class Moments(Case):
                  self.get("/status")[0]["oldest_revision"] > at + 1)
         self.assertIn("does not go back", self.revert("*", at, "--deleted", status=1).stderr)
         self.change("bob", {f"n/{i}": "v" for i in range(41)})
-        self.assertIn("use --limit", self.shell("log", self.prefix + "n/", "--prefix", "--since=1", status=1).stderr)
+        self.assertIn("use --limit", self.shell("log", self.prefix + "n/", "--prefix", "--since=1h", status=1).stderr)
         self.assertEqual(len(self.log("n/", "--prefix", "--limit=100")), 41)
         self.assertIn("older changes than these 40", self.shell("log", self.prefix + "n/", "--prefix").stderr)
+        wait_for("the list of changes is trimmed, too", lambda: self.change("bob", {"large": "x" * 200_000}) and
+                 "delete token:alice lost" not in self.log("", "--prefix", "--limit=10000"))
+        self.assertIn("use --limit", self.shell("log", self.prefix, "--prefix", f"--since={at}", status=1).stderr)
 
     def test_age(self):
         key = self.prefix + "k"

@@ -79,20 +79,23 @@ class Notes(undo.Case):
             return re.findall(r"/(\w+)' is written without its", self.revert(*words, "--dry-run").stderr)
         lease = int(self.shell("lease", "create", "1h").stdout)
         self.change("root", {"both": "old", "gone": "old", "same": "old"}, lease=lease)
-        at = self.change("root", {"now": "old", "no": "old", "ttl": "old"})
+        self.change("root", {"ttl": "old"}, ttl="1h")
+        at = self.change("root", {"now": "old", "no": "old", "kept": "old", "too": "old"})
         self.change("root", {"both": "new", "now": "new", "gone": None, "created": "new", "same": "old"}, lease=lease)
-        self.change("root", {"ttl": "new"}, ttl="1h")
+        self.change("root", {"ttl": "new", "kept": "old", "too": "old"}, ttl="1h")
         self.change("root", {"no": "new"})
-        keys = "both created gone no now same ttl".split()
+        keys = "both created gone kept no now same ttl".split()
         for options in [], ["--prefix"]:
-            self.assertEqual({name for key in keys for name in detached(key, at, *options)},
-                             {"both", "gone", "now", "ttl"})
+            self.assertEqual({name for key in keys for name in detached(key, at, *options)}, {"both", "gone", "ttl"})
         self.assertEqual(detached("no", at) + detached("*", at, "--glob"), [])
         with self.unchanged():
             self.assertIn("without its TTL", self.shell("revert", self.prefix + "ttl", status=1).stderr)
-            self.assertIn("add --yes", self.revert("", at, self.prefix, "--prefix", status=1).stderr)
-        self.assertIn(f"put --lease {lease} ", self.shell("revert", self.prefix + "now", "--yes").stderr)
-        self.assertNotIn("lease", self.records()[b"now"])
+            self.assertIn("add --yes", self.shell("revert", self.prefix, "--prefix", f"--at={at}", status=1).stderr)
+            self.assertIn("nothing to do", self.revert("same", at).stderr)
+        self.assertIn(f"put --lease {lease} ", self.revert("gone", at, "--yes").stderr)
+        for name, options in ("now", []), ("kept", []), ("too", ["--prefix"]):  # these had no expiry
+            self.revert(name, at, *options)
+            self.assertNotIn("lease", self.records()[name.encode()])
         self.revert("both", at, "--glob")
         self.assertEqual(self.records()[b"both"]["lease"], lease)
 
