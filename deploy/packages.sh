@@ -22,7 +22,7 @@ select_group() {
         install build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev libcurl4-openssl-dev \
             libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check libcrypt-dev \
             nettle-dev libunistring-dev python3-xstatic-js-yaml libjs-codemirror
-        $(sh "$here/deploy/compiler.sh") --version > /dev/null 2>&1 || install clang-22 libclang-rt-22-dev ;;
+        case $(sh "$here/deploy/compiler.sh") in *clang-22) install clang-22 libclang-rt-22-dev ;; esac ;;
     package) install debhelper ;;
     image) install podman ;;
     x86_64 | aarch64) install clang-22 "binutils-$(echo "$1" | tr _ -)-linux-gnu" ;;

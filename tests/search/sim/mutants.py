@@ -17,6 +17,8 @@ import shutil
 import subprocess
 import sys
 
+CC = os.environ.get("CC", "cc").split()
+
 # The files that are copied and changed. The libraries contain the other ones.
 MUTATED = ["raftd/core/*.[ch]", "tests/search/sim/*.[ch]"]
 
@@ -436,7 +438,7 @@ def compile_all(sources, roots, folder, flags=()):
     for source in sources:
         name = os.path.join(*source.split(os.sep)[-2:])
         objects[name] = os.path.join(folder, name.replace(os.sep, "-") + ".o")
-        done = run(["cc", "-std=gnu2x", "-O1", "-w", "-D_GNU_SOURCE", *(f"-iquote{root}" for root in roots),
+        done = run([*CC, "-std=gnu23", "-O1", "-w", "-D_GNU_SOURCE", *(f"-iquote{root}" for root in roots),
                     *flags, "-c", "-o", objects[name], source])
         if done.returncode:
             raise RuntimeError("does not build:\n" + done.stdout)
@@ -453,7 +455,7 @@ def sources_of(files):
 
 def link(objects, libraries, folder):
     binary = os.path.join(folder, "conure-sim")
-    done = run(["cc", "-o", binary, *sorted(objects.values()), *libraries, "-lisal", "-lgnutls", "-lpthread"])
+    done = run([*CC, "-o", binary, *sorted(objects.values()), *libraries, "-lisal", "-lgnutls", "-lpthread"])
     if done.returncode:
         raise RuntimeError("does not link:\n" + done.stdout)
     return binary
