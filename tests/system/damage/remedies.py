@@ -326,8 +326,8 @@ class Alone(unittest.TestCase):
 
     def test_file_without_its_log(self):
         source = move_aside(self.node)
-        self.assertIn("uncertain: all keys", self.node.restore(shutil.copy(source / "store/conure.db", self.node.folder),
-                                                               "--salvage"))
+        copy = shutil.copy(source / "store/conure.db", self.node.folder)
+        self.assertIn("uncertain: all keys", self.node.restore(copy, "--salvage"))
         self.assertEqual(self.node.start().get("first"), "v")
 
     def test_history_costs_no_key(self):
