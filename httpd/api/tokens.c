@@ -304,10 +304,7 @@ static const char *admitted_without_salvage(const struct front *front)
 
 /* storaged cannot refuse this, because it knows no settings, and must apply entries as earlier releases
  * do. The admin socket does not show the operator's intent, because no other way leads into a salvaged
- * store. A node that is behind may not know the token yet, so it must catch up first.
- *
- * Released scripts delete the token to open a store that had no credentials. So unless the client asks
- * for it with force=false, that is refused only if there are users, whose rights would be ignored. */
+ * store. A node that is behind may not know the token yet, so it must catch up first. */
 static int check_salvage_token(const struct request *request, struct problem *problem)
 {
     if (request->knowledge != KNOWLEDGE_CURRENT) {
@@ -318,8 +315,7 @@ static int check_salvage_token(const struct request *request, struct problem *pr
         return HTTP_SERVICE_UNAVAILABLE;
     }
     const char *admitted = admitted_without_salvage(request->front);
-    if (!admitted ||
-        (!uri_find(&request->uri, "force") && !access_accounts(request->front)->state.users))
+    if (!admitted)
         return 0;
     return problem_set(
         problem, HTTP_CONFLICT,

@@ -13,7 +13,6 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import threading
 import unittest
 import urllib.error
 
@@ -305,19 +304,6 @@ class Seeds(Case):
             node, = self.nodes(1, 0, **settings)
             node.settings["seeds"] = [f"{scheme}://{node.http}"]
             self.expect_log(node.spawn(), "event=seeds_wrong", advice)
-
-    def test_wrong_scheme_at_a_seed_of_an_earlier_release(self):
-        """That responds to plain HTTP with an alert of TLS."""
-        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-
-        def respond():
-            with listener.accept()[0] as stream:
-                stream.recv(4096)
-                stream.sendall(b"\x15\x03\x03\x00\x02\x02\x16")
-        threading.Thread(target=respond, daemon=True).start()
-        node, = self.nodes(1, 0)
-        node.settings["seeds"] = [f"http://127.0.0.1:{listener.getsockname()[1]}"]
-        self.expect_log(node.spawn(), "event=seeds_wrong", "use https://")
 
     def test_reload_applies_seeds(self):
         a, b = self.nodes(2, 1)

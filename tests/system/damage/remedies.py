@@ -472,14 +472,16 @@ class LostCredentials(unittest.TestCase):
         os.close(terminal)
         return os.waitstatus_to_exitcode(status)
 
-    def test_last_token_is_deleted_with_a_warning_or_question(self):
+    def test_last_token_is_deleted_only_with_consent(self):
         self.start(has_etcd=False)
         self.node.shell("token", "create", "forgotten", "--all")
         self.lose(b"forgotten")
-        for path, status in ("salvage?force=false", 409), ("salvag%65", 404), ("salvage?force=maybe", 400):
+        for path, status in (("salvage", 409), ("salvage?force=false", 409), ("salvag%65", 404),
+                             ("salvage?force=maybe", 400)):
             self.assertEqual(request(self.node.admin_socket, f"DELETE /tokens/{path}")[0], status)
         self.assertEqual((self.delete_on_terminal(b"\n"), self.status_of(None)), (1, 401))
-        done = subprocess.run(self.deletion(), capture_output=True, text=True, check=True)  # as scripts of 0.7 do
+        self.check_refusal("clients without a token")
+        done = subprocess.run([*self.deletion(), "--yes"], capture_output=True, text=True, check=True)
         self.assertEqual((done.stdout, self.status_of(None)), ("OK\n", 200))
         self.assertIn("opens the store", done.stderr)
 
