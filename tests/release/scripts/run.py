@@ -22,6 +22,8 @@ LEFT_OUT = {
         "etcd_replica test_older test_forged test_sandbox",
     "they need the release before it, or install the release's own build": "rolling_upgrade docs_installed",
     "today's version of the test covers all releases": "released_files",
+    "they stop at the first name that the changelog removes, and today's version checks all others":
+        "names docs_metrics c_library",
     "they search for lost writes under random faults or load":
         "robustness robustness_security random_damage test_chaos test_kill test_load test_snapshot_join",
     "they measure copies, page faults or memory": "test_copies cold_store parallel_lists",
