@@ -1,10 +1,10 @@
 #include "storaged/etcd/export.h"
 
+#include "common/sorter.h"
 #include "proto/contracts/revisions.h"
 #include "storaged/etcd/auth.h"
 #include "storaged/etcd/bolt_writer.h"
 #include "storaged/etcd/records.h"
-#include "storaged/etcd/sorter.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/scouts.h"
@@ -372,8 +372,10 @@ int export_begin(struct exporter **ret_exporter, struct store *store, const stru
     if (code)
         return code;
     struct exporter *exporter = memory_new(sizeof(*exporter));
-    *exporter = (struct exporter){
-        .view = view, .clock = clock, .cursor = cursor_of(view), .keys = sorter_new(directory)};
+    *exporter = (struct exporter){.view = view,
+                                  .clock = clock,
+                                  .cursor = cursor_of(view),
+                                  .keys = records_new_sorter(directory)};
     exporter->hash = sha256_begin();
     *ret_exporter = exporter;
     return 0;

@@ -212,7 +212,7 @@ static int link_replaced(struct import *import, uint64_t number, struct bytes pl
     if (!file_lacks_space(code))
         return code;
     sorter_free(history->replaced);
-    history->replaced = sorter_new(history->directory);
+    history->replaced = records_new_sorter(history->directory);
     return 0;
 }
 
@@ -326,10 +326,10 @@ int import_records(struct bolt_reader *reader, const char *directory, struct bul
                             .omits_values = omits_values,
                             .refusals = refusals,
                             .result.revision = 1, /* of an empty etcd */
-                            .changes = sorter_new(directory),
-                            .leases = sorter_new(directory),
-                            .system = sorter_new(directory),
-                            .history = {reader, bulk, directory, sorter_new(directory)}};
+                            .changes = records_new_sorter(directory),
+                            .leases = records_new_sorter(directory),
+                            .system = records_new_sorter(directory),
+                            .history = {reader, bulk, directory, records_new_sorter(directory)}};
     int code = 0;
     reader->error->text[0] = '\0';
     for (size_t i = 0; !code && i < sizeof(steps) / sizeof(*steps); i++)

@@ -5,8 +5,8 @@
  * snapshot. */
 #pragma once
 
+#include "common/sorter.h"
 #include "storaged/etcd/bolt_reader.h"
-#include "storaged/etcd/sorter.h"
 #include "storaged/tree/bulk.h"
 
 /* Of a KeyValue in the file. */

@@ -2,6 +2,8 @@
  * handled here as arrays that are indexed by the field number. */
 #pragma once
 
+#include "common/limits.h"
+#include "common/sorter.h"
 #include "common/wire.h"
 
 #include <string.h>
@@ -49,3 +51,10 @@ bool records_decode(struct bytes message, struct field_value fields[FIELDS_COUNT
 void records_put_bytes(struct buffer *into, unsigned field, struct bytes bytes);
 /* Replaces the content of `into`. Where bytes are NULL, only their space is reserved. */
 void records_encode(struct buffer *into, const struct field_value fields[FIELDS_COUNT]);
+
+/* etcd orders its records by revision, and conure.db by key. The runs are small, so that no call takes more than a
+ * few milliseconds, and they leave the space that the store may need. */
+static inline struct sorter *records_new_sorter(const char *directory)
+{
+    return sorter_new(directory, (struct sorter_limits){1u << 20, LIMIT_DISK_HISTORY_BYTES});
+}

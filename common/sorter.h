@@ -1,7 +1,7 @@
-/* An external merge sort, because etcd orders its records by revision, and conure.db by key.
+/* An external merge sort, for more items than fit into memory.
  *
- * Runs of 1 MiB go to a temporary file, so no call takes more than a few milliseconds. Merging needs
- * 4 KiB of memory per run. If there is only one run, there is no file.
+ * Each full run is sorted and written to a temporary file. Merging needs 4 KiB of memory per run. If there
+ * is only one run, there is no file.
  *
  * Functions return 0 or a negative errno. */
 #pragma once
@@ -17,10 +17,15 @@ struct sorter_item {
 
 enum sorter_outcome { SORTER_END = 1 };
 
+struct sorter_limits {
+    size_t run_bytes; /* a run is full with so many bytes, or with one item for each 64 of them */
+    uint64_t spare_bytes; /* that must remain free beside the file */
+};
+
 /* The file is created in this directory, whose name is not copied, and unlinked at once. */
-struct sorter *sorter_new(const char *directory);
+struct sorter *sorter_new(const char *directory, struct sorter_limits limits);
 void sorter_free(struct sorter *sorter);
-/* -ENOSPC: the file would take space that the store may need (LIMIT_DISK_HISTORY_BYTES). */
+/* -ENOSPC: the file would take some of the spare bytes. */
 int sorter_add(struct sorter *sorter, struct sorter_item item);
 /* Goes to the first item. Nothing can be added afterwards. */
 int sorter_rewind(struct sorter *sorter);

@@ -1,4 +1,4 @@
-#include "storaged/etcd/sorter.h"
+#include "common/sorter.h"
 
 #include "common/file.h"
 #include "common/limits.h"
@@ -10,8 +10,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define RUN_BYTES_SOFT (1u << 20)
-#define RUN_ITEMS_MAX 16384u
+#define RUN_BYTES_PER_ITEM 64u
 #define READ_BYTES 4096u
 #define HEAD_BYTES 16u /* u32 key length, u32 value length, u64 number */
 
@@ -24,9 +23,11 @@ struct run {
 
 struct sorter {
     const char *directory;
+    struct sorter_limits limits;
     int fd;
+    uint64_t file_bytes;
     struct buffer items; /* that are not in a run yet */
-    uint32_t offsets[RUN_ITEMS_MAX];
+    uint32_t *offsets;
     size_t items_count;
     struct run *runs; /* the first `active` ones are a heap, the others have ended */
     size_t runs_count, active;
@@ -66,7 +67,7 @@ static int compare_offsets(const void *a, const void *b, void *context)
 /* The new run is completely in its window. */
 static struct run *add_run(struct sorter *sorter)
 {
-    uint64_t begin = sorter->runs_count ? sorter->runs[sorter->runs_count - 1].end : 0;
+    uint64_t begin = sorter->file_bytes;
     sorter->runs = memory_resize(sorter->runs, (sorter->runs_count + 1) * sizeof(struct run));
     struct run *run = &sorter->runs[sorter->runs_count++];
     *run = (struct run){.begin = begin, .end = begin + sorter->items.length, .window_at = begin};
@@ -80,11 +81,14 @@ static struct run *add_run(struct sorter *sorter)
     return run;
 }
 
+/* Other users may write to the directory, so the name must be new and unpredictable. */
 static int open_file(struct sorter *sorter)
 {
     char path[LIMIT_PATH_BYTES_MAX];
-    snprintf(path, sizeof(path), "%s/sorting", sorter->directory);
-    int code = file_open("sorter.open", path, O_RDWR | O_CREAT | O_CLOEXEC, 0600, &sorter->fd);
+    snprintf(path, sizeof(path), "%s/sorting-%08x%08x", sorter->directory, arc4random(),
+             arc4random());
+    int code =
+        file_open("sorter.open", path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600, &sorter->fd);
     return code ? code : file_unlink("sorter.open", path);
 }
 
@@ -92,13 +96,14 @@ static int write_run(struct sorter *sorter, struct run *run)
 {
     uint64_t free_bytes;
     int code = file_free_bytes("sorter.space", sorter->directory, &free_bytes);
-    if (!code && free_bytes < LIMIT_DISK_HISTORY_BYTES + run->window.length)
+    if (!code && free_bytes < sorter->limits.spare_bytes + run->window.length)
         code = -ENOSPC;
     if (!code && sorter->fd < 0)
         code = open_file(sorter);
     if (!code)
         code = file_write_at("sorter.write", sorter->fd, run->window.bytes, run->window.length,
                              run->begin);
+    sorter->file_bytes = run->end;
     buffer_free(&run->window);
     return code;
 }
@@ -112,7 +117,8 @@ int sorter_add(struct sorter *sorter, struct sorter_item item)
     wire_put_u64(items, item.number);
     buffer_append(items, item.key.bytes, item.key.length);
     buffer_append(items, item.value.bytes, item.value.length);
-    bool is_full = items->length >= RUN_BYTES_SOFT || sorter->items_count == RUN_ITEMS_MAX;
+    bool is_full = items->length >= sorter->limits.run_bytes ||
+                   sorter->items_count == sorter->limits.run_bytes / RUN_BYTES_PER_ITEM;
     return is_full ? write_run(sorter, add_run(sorter)) : 0;
 }
 
@@ -135,10 +141,11 @@ static int load_bytes(const struct sorter *sorter, struct run *run, size_t bytes
     return file_read_at("sorter.read", sorter->fd, space, length, run->at);
 }
 
-static int load_item(const struct sorter *sorter, struct run *run)
+/* A value may be large, so it is loaded only when its item is returned. */
+static int load_key(const struct sorter *sorter, struct run *run)
 {
     int code = load_bytes(sorter, run, HEAD_BYTES);
-    return code ? code : load_bytes(sorter, run, bytes_at(current(run)));
+    return code ? code : load_bytes(sorter, run, HEAD_BYTES + item_at(current(run)).key.length);
 }
 
 static void swap(struct run *a, struct run *b)
@@ -170,7 +177,7 @@ int sorter_rewind(struct sorter *sorter)
     sorter->was_returned = false;
     for (size_t i = sorter->runs_count; i-- > 0;) {
         sorter->runs[i].at = sorter->runs[i].begin;
-        int code = load_item(sorter, &sorter->runs[i]);
+        int code = load_key(sorter, &sorter->runs[i]);
         if (code)
             return code;
         sift_down(sorter, i);
@@ -183,10 +190,12 @@ static int advance(struct sorter *sorter)
     struct run *first = sorter->runs;
     int code = 0;
     first->at += bytes_at(current(first));
+    if (first->at == first->end && first->end <= sorter->file_bytes)
+        buffer_free(&first->window);
     if (first->at == first->end)
         swap(first, &sorter->runs[--sorter->active]);
     else
-        code = load_item(sorter, first);
+        code = load_key(sorter, first);
     if (!code)
         sift_down(sorter, 0);
     return code;
@@ -198,8 +207,10 @@ int sorter_next(struct sorter *sorter, struct sorter_item *ret_item)
     if (code || !sorter->active)
         return code ? code : SORTER_END;
     sorter->was_returned = true;
-    *ret_item = item_at(current(sorter->runs));
-    return 0;
+    code = load_bytes(sorter, sorter->runs, bytes_at(current(sorter->runs)));
+    if (!code)
+        *ret_item = item_at(current(sorter->runs));
+    return code;
 }
 
 int sorter_walk(struct sorter *sorter, int (*fn)(void *context, const struct sorter_item *item),
@@ -219,10 +230,12 @@ int sorter_walk(struct sorter *sorter, int (*fn)(void *context, const struct sor
 
 /* ---- life ---- */
 
-struct sorter *sorter_new(const char *directory)
+struct sorter *sorter_new(const char *directory, struct sorter_limits limits)
 {
     struct sorter *sorter = memory_new_zeroed(1, sizeof(*sorter));
     sorter->directory = directory;
+    sorter->limits = limits;
+    sorter->offsets = memory_new(limits.run_bytes / RUN_BYTES_PER_ITEM * sizeof(*sorter->offsets));
     sorter->fd = -1;
     return sorter;
 }
@@ -234,6 +247,7 @@ void sorter_free(struct sorter *sorter)
     for (size_t i = 0; i < sorter->runs_count; i++)
         buffer_free(&sorter->runs[i].window);
     buffer_free(&sorter->items);
+    free(sorter->offsets);
     free(sorter->runs);
     free(sorter);
 }
