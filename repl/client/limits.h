@@ -141,6 +141,9 @@
 /* push: the program diff runs for so many files. Further ones are only named. */
 #define REPL_PUSH_DIFFS_MAX 100u
 
+/* Up to so many bytes of keys and values are sorted in memory. More go to a temporary file. */
+#define REPL_SORT_BYTES (4u << 20)
+
 /* log: the newest versions of a key, and the beginning of each value. Older ones are not shown. */
 #define REPL_LOG_VERSIONS_MAX 10000u
 #define REPL_LOG_VALUE_BYTES 60u

@@ -51,8 +51,8 @@ static const struct command table[] = {
     {"import", "[FILE]",
      "store keys from a JSON, YAML, .env, properties or CSV file, or from an export of "
      "ConureDB, etcd or Consul",
-     "--format --encoding --prefix --dry-run --if-absent --yes --csv --json", 0, 1, command_import,
-     false, true},
+     "--format --encoding --document --only --prefix --dry-run --if-absent --yes --csv --json", 0,
+     1, command_import, false, true},
     {"push", "DIR PREFIX", "store the files of a folder as keys, and show what has changed",
      "--delete --exclude --no-diff --dry-run --json", 2, 2, command_push, true, true},
     {"pull", "PREFIX DIR [-- COMMAND ...]", "write keys as files, and then run a command",

@@ -8,9 +8,11 @@
 #include <string.h>
 
 struct import_entry {
-    uint64_t line;               /* where it begins */
+    uint64_t line;               /* where it begins; 0: the file has no lines */
     struct json_text key, value; /* until the next entry is read */
     bool has_value;              /* false: this format leaves out empty values */
+    bool expires;                /* the key had a TTL or a lease */
+    uint64_t ttl_ms;             /* the time that it had left; 0: the file does not say */
 };
 
 /* What the readers return besides 0, which is an entry, and -EINVAL with the reason. */
