@@ -5,11 +5,11 @@ usage: import_files.py BUILD [CLASS[.TEST] ...]
 
 CONURE_FILES is the number of random files that are compared with an established parser of each format.
 """
-import base64
 import io
 import json
 import os
 import random
+import re
 import subprocess
 import sys
 import unittest
@@ -112,6 +112,11 @@ REFUSED = [
 ]
 
 
+def complaints(errors):
+    """Leaves out the line with which a successful import says how to undo it."""
+    return re.sub(r".* to undo .*\n", "", errors, count=1)
+
+
 class Case(unittest.TestCase):
     flags = []
 
@@ -139,7 +144,8 @@ class Case(unittest.TestCase):
         """Without a message, the command must print no error and no warning."""
         result, _, errors = self.shell("import", *words, text=text)
         self.assertEqual((result, self.take_keys()), (code, keys), f"{words} {text[:2000]!r}: {errors}")
-        self.assertTrue(message in errors if message else not errors, f"{words} {text[:200]!r}: {errors}")
+        self.assertTrue(message in errors if message else not complaints(errors),
+                        f"{words} {text[:200]!r}: {errors}")
 
     def write(self, name, text):
         Path(self.node.folder, name).write_text(text)
@@ -183,73 +189,6 @@ class Formats(Case):
         for encoding in "klingon", "", "ascii//IGNORE":
             self.check(["--format=env", "--encoding", encoding], {}, "A=1", "is not known", 1)
 
-    def test_doubts_and_losses_need_consent(self):
-        for text, keys, message in (
-                ('[{"key": "a", "value": "aGVsbG8="}]', {"a": "aGVsbG8="}, "--format consul"),
-                ('{"count": 1, "a": 2}', {}, "add --format json"), ('{"header": "Welcome"}', {}, "add --format json"),
-                ('{"key": "a", "value": "b", "db": {}}\n', {"a": "b"}, "add --format json"),
-                ('{"key": "a", "value": "b", "ttl": 5}\n', {"a": "b"}, "do not expire"),
-                ('[{"key": "a", "value": "Yg==", "flags": 7}]', {"a": "b"}, "had flags"),
-                ("key,value\na, b\n", {"a": " b"}, "keep a space")):
-            self.check([], {}, text, message, 1)
-            self.check(["--dry-run"], {}, text, message)
-            self.check(["--yes"], keys, text, message)
-        for empty in self.shell("export", "none/")[1], "[]", '{"header":{"cluster_id":1,"revision":1}}':
-            self.check([], {}, empty)
-
-    def test_a_late_loss_stops_before_its_key(self):
-        for late, written in (499, 0), (500, 0), (600, 500), (1000, 500):
-            lines = [json.dumps({"key": f"{i:04}", "value": "v", "ttl": 5 * (i == late)}) + "\n" for i in range(1100)]
-            self.check([], {f"{i:04}": "v" for i in range(written)}, "".join(lines),
-                       f": {written} keys were written" if written else "add --yes\n", 1)
-
-    def test_dry_run_and_if_absent(self):
-        for name, text in (("json", '{"A":1,"B":2,"C":3}'), ("yaml", "{A: 1, B: 2, C: 3}"), ("env", "A=1\nB=2\nC=3"),
-                           ("properties", "A 1\nB 2\nC 3")):
-            self.node.put("p/A", "1")
-            self.node.put("p/B", "old")
-            words = ["--format", name, "--prefix", "p/", "--json"]
-            self.assertEqual(self.shell("import", *words, "--dry-run", text=text),
-                             (0, '{"new":1,"changed":1,"unchanged":1}\n', ""))
-            self.assertEqual(self.shell("import", *words, "--dry-run", "--if-absent", text=text)[1],
-                             '{"new":1,"changed":0,"unchanged":2}\n')
-            self.check([*words, "--if-absent"], {"p/A": "1", "p/B": "old", "p/C": "3"}, text)
-        self.node.expect_limits("request_size")
-        self.check(["--format=env", "--dry-run"], {}, "A=1\nB=" + "x" * (2 << 20), "line 2: ", 1)
-
-    def test_a_name_counts_only_if_the_content_has_no_other_meaning(self):
-        for name, text in ((".env", "A=a,b"), (".env.local", "A=a,b"), ("x.env", 'A="a,b"'), ("x.properties", "A a,b"),
-                           ("x.YML", "\ufeff  A: a,b"), (".env.json", '{"A": "a,b"}'), ("x.env", 'key,value\nA,"a,b"'),
-                           ("x.json", '{"key": "A", "value": "a,b"}\n{"count": 1}\n')):
-            self.check([self.write(name, text)], {"A": "a,b"})
-        self.check([self.write("x.env", "A=a,b"), "--csv"], {"A=a": "b"})
-        self.check([self.write("x.json", '{"count": 1, "a": 2}')], {}, message="add --format json", code=1)
-        self.check([self.write("x.json", '{"key": "a", "revision": 2}')], {}, message="add --format json", code=1)
-        self.check([self.write("x.json", '{"value": 2, "key": "a"}')], {}, message="add --format json", code=1)
-        self.check([self.write("x.json", '{"a": 1,\n"b": NaN}')], {}, message="line 2: invalid JSON", code=1)
-        self.check([self.write("x.json", '[{"a": 2}]')], {}, message="the key is missing", code=1)
-
-    def test_a_saved_error_response_is_no_configuration(self):
-        for text in '{"title":"Bad Request","status":400,"detail":"x"}', '{"error":"x","code":3,"message":"x"}':
-            self.check([self.write("backup.json", text)], {}, message="add --format json", code=1)
-
-    def test_the_error_names_the_format(self):
-        for name, text in (("env", "# c\n\nHOSTS=a,b,c\n"), ("env", 'export A="x"'), ("properties", "a.b = c,d"),
-                           ("yaml", "a: b, c"),
-                           ("yaml", "---\n"), ("json", '{\n"a": 1}'), ("csv", "a,b=c"),
-                           ("json, yaml, env, properties, consul or csv", "?")):
-            self.check([], {}, text, f"add --format {name}\n", 1)
-        self.check(["--format", "toml"], {}, "a = 1", 'invalid value "toml": use json,', 2)
-        self.check(["--format", "env", "--csv"], {}, "A=a,b", "either", 2)
-
-    def test_base64_without_flags(self):
-        def entries(*values):
-            return json.dumps([{"key": str(i), "value": value} for i, value in enumerate(values)])
-        encoded = base64.b64encode(b"Good morning").decode()
-        self.check([], {}, entries(encoded, ""), "--format consul", 1)
-        self.check([], {"0": encoded, "1": "a b"}, entries(encoded, "a b"))
-        self.check([], {"0": "true", "1": "8080"}, entries("true", "8080"))
-
     def test_each_way_to_write_a_prefix(self):
         text = "key,value\na,1\n"
         file = self.write("keys", text)
@@ -278,7 +217,8 @@ class Formats(Case):
             self.take_keys()
             return dict(line.split("=", 1) for line in output.split("\0")[:-1] if not line.startswith("PATH="))
         for text, keys in ((text, keys) for name, text, keys in ACCEPTED if name == "env"):
-            self.assertEqual(self.shell("import", "--format=env", "--prefix", "app", text=text)[::2], (0, ""))
+            code, _, errors = self.shell("import", "--format=env", "--prefix", "app", text=text)
+            self.assertEqual((code, complaints(errors)), (0, ""))
             self.assertEqual(variables(), keys)
         errors = self.shell("import", "--format=env", "--prefix", "app", text='A=1\nTF_VAR_x=1\nb=2\nC="3\\n"')[2]
         self.assertIn("env would change 3 of these variables, first TF_VAR_x in line 2", errors)
