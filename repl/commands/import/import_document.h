@@ -7,13 +7,14 @@
 #include "common/buffer.h"
 #include "repl/commands/import/import_entry.h"
 
-/* Zero-initialised except for `error`. */
+/* Zero-initialised except for `error` and `wanted_document`. */
 struct import_document {
     struct error *error;
-    struct buffer path;  /* the names of the open folders, each followed by a slash */
-    struct buffer names; /* struct name, in the order in which they were added */
-    struct buffer bytes; /* their keys and values */
-    size_t size;         /* counts towards REPL_IMPORT_DOCUMENT_BYTES_MAX */
+    uint64_t wanted_document; /* --document, from 1; 0: the file must have only one */
+    struct buffer path;       /* the names of the open folders, each followed by a slash */
+    struct buffer names;      /* struct name, in the order in which they were added */
+    struct buffer bytes;      /* their keys and values */
+    size_t size;              /* counts towards REPL_IMPORT_DOCUMENT_BYTES_MAX */
 };
 
 /* A parser adds the entries of a text, which is valid UTF-8, has only LF as its line ending, and
