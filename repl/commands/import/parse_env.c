@@ -7,6 +7,9 @@
 
 #define BLANKS " \t"
 #define NAME_BYTES "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+#define CONTINUED                                                                                  \
+    "\\ at the end of a line is ambiguous: to continue the value, join the lines; to keep the "    \
+    "\\, "
 
 struct parser {
     struct import_document *document;
@@ -63,8 +66,7 @@ static int parse_quoted(struct parser *parser)
             buffer_append(&parser->value, &bytes[strchr(escapes, parser->at[1]) - escapes], 1);
             parser->at += 2;
         } else if (!strncmp(parser->at, "\\\n", 2)) {
-            return fail(parser,
-                        "\\ at the end of a line is ambiguous: join the lines, or write \\\\");
+            return fail(parser, CONTINUED "write \\\\");
         } else {
             code = take_expanded(parser);
         }
@@ -82,8 +84,11 @@ static int parse_unquoted(struct parser *parser)
     int code = *end == '`' ? fail(parser, "` is ambiguous: put the value in single quotes") : 0;
     while (*end && *end != '\n' && !(*end == '#' && is_one_of(end[-1], BLANKS)))
         end++;
+    bool has_comment = *end == '#';
     while (end > parser->at && is_one_of(end[-1], BLANKS))
         end--;
+    if (!code && !has_comment && end[-1] == '\\')
+        return fail(parser, CONTINUED "put the value in single quotes");
     while (!code && parser->at < end)
         code = take_expanded(parser);
     return code;

@@ -43,10 +43,12 @@ ACCEPTED = [
     ("yaml", "a: &a {x: 1, d: {p: 1}}\nb: &b {<<: *a, x: 2, y: 2}\nc: {d: {q: 3}, <<: [*b, *a], '<<': 4}\n",
      {"a/x": "1", "a/d/p": "1", "b/x": "2", "b/y": "2", "b/d/p": "1", "c/x": "2", "c/y": "2", "c/d/q": "3",
       "c/<<": "4"}),
-    ("env", "# c\n\nHOSTS=a,b\n export B = é x # c\nE=\nF= # c\nC=#fff\nP=C:\\new\\\nQ=a'b\"$\nEXPORTS=1",
-     {"HOSTS": "a,b", "B": "é x", "E": "", "F": "", "C": "#fff", "P": "C:\\new\\", "Q": "a'b\"$", "EXPORTS": "1"}),
+    ("env", "# c\n\nHOSTS=a,b\n export B = é x # c\nE=\nF= # c\nC=#fff\nP=C:\\new\nQ=a'b\"$\nEXPORTS=1",
+     {"HOSTS": "a,b", "B": "é x", "E": "", "F": "", "C": "#fff", "P": "C:\\new", "Q": "a'b\"$", "EXPORTS": "1"}),
     ("env", "A='$x\\n #\nb' # c\nB=\"\\\"\\t\\\\\\$x\\d\\n\ny\"\nC=1\nD=${C}.${C}\nE=\"${D} \"\n",
      {"A": "$x\\n #\nb", "B": "\"\t\\$x\\d\n\ny", "C": "1", "D": "1.1", "E": "1.1 "}),
+    ("env", "A='C:\\'\nB=\"C:\\\\\"\nC=C:\\ # c\nD=x # c\\\n#\\\nE=",
+     {"A": "C:\\", "B": "C:\\", "C": "C:\\", "D": "x", "E": ""}),
     ("properties",
      "# c\\\n! c\na.b = é \nc:\\u00e9\\ud83d\\ude00\nd  x, \\\n   #y\ne\nf\\ \\:=\\ \\t\\q\\\\\ng==${a} # x\\",
      {"a.b": "é ", "c": "é😀", "d": "x, #y", "e": "", "f :": " \tq\\", "g": "=${a} # x"}),
@@ -94,6 +96,9 @@ REFUSED = [
     ("env", "A=1\nB=\"x\nC=1\n", "line 2: the file ends before the closing quote"),
     ("env", "A='it\\'s'\n", "line 1: only a comment may follow"),
     ("env", 'A="x\\\ny"\n', "line 1: \\ at the end of a line"),
+    *(("env", f"A=1\nB={value}", "line 2: \\ at the end of a line is ambiguous: to continue the value, join the "
+       "lines; to keep the \\, put the value in single quotes")
+      for value in ("-Xmx1g \\\n  -Dmode=live\n", "x\\ \t\nC=1", "x\\\r\nC=1", "\\\n", "x\\\\\n", "x\\")),
     ("env", " \r\n", "there is nothing in it"),
     ("env", "A=`id`\n", "line 1: ` is ambiguous"),
     *(("env", f"A=1\nB={value}\n", "line 2: $ is ambiguous")
@@ -274,7 +279,7 @@ class Parsers(Case):
 
     def test_env(self):
         """Leaves out the backslashes about which the parsers disagree."""
-        values = [lambda: "x" + self.text("\n"), lambda: "'" + self.text("'\\") + "x'",
+        values = [lambda: "x" + self.text("\n").rstrip("\\ \t"), lambda: "'" + self.text("'\\") + "x'",
                   lambda: '"${K}' + self.text('"\\') + '\\t\\"\\\\x"']
         pick = self.random.choice
         for _ in self.files:
