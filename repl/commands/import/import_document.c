@@ -78,6 +78,19 @@ int import_document_read(struct import_document *document, struct text_file *fil
     return code;
 }
 
+int import_document_check_section(const struct import_document *document, uint64_t line,
+                                  const char *text)
+{
+    if (*text != '[')
+        return 0;
+    const char *end = text + strcspn(text, "]\n"), *rest = end + strspn(end, "] \t");
+    if (*end != ']' || !strchr("#;\n", *rest))
+        return 0;
+    return import_document_fail(document, line,
+                                "this is a section header, but TOML and INI are not supported: "
+                                "convert the file to JSON or YAML");
+}
+
 /* ---- names ---- */
 
 int import_document_count(struct import_document *document, uint64_t line, size_t bytes)

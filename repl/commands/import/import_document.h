@@ -34,6 +34,9 @@ int import_document_add(struct import_document *document, uint64_t line, struct 
 int import_document_count(struct import_document *document, uint64_t line, size_t bytes);
 int import_document_fail(const struct import_document *document, uint64_t line, const char *format,
                          ...) __attribute__((format(printf, 3, 4)));
+/* Refuses a line that is only a section header, such as [db]. `text` begins at its first word. */
+int import_document_check_section(const struct import_document *document, uint64_t line,
+                                  const char *text);
 int import_document_check_duplicates(const struct import_document *document);
 
 /* Gets the entry at *at, which begins at 0, and advances. False after the last entry. */

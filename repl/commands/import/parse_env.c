@@ -117,7 +117,8 @@ int import_parse_env(struct import_document *document, char *text)
     for (const char *counted = text; !code && *(parser.at += strspn(parser.at, BLANKS "\n"));) {
         parser.line += import_count_lines(counted, (size_t)(parser.at - counted));
         counted = parser.at;
-        if (*parser.at != '#')
+        code = import_document_check_section(document, parser.line, parser.at);
+        if (!code && *parser.at != '#')
             code = parse_assignment(&parser);
         parser.at += strcspn(parser.at, "\n");
     }

@@ -86,6 +86,9 @@ int import_parse_properties(struct import_document *document, char *text)
         const char *entry = text;
         bool begins_document = is_separator(text);
         text = join_lines(text, &next_line);
+        code = import_document_check_section(document, line, entry);
+        if (code)
+            break;
         if (begins_document)
             code = import_document_fail(document, line,
                                         "for Spring Boot, a second document begins here: split the "

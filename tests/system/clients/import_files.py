@@ -52,6 +52,9 @@ ACCEPTED = [
     ("properties",
      "# c\\\n! c\na.b = é \nc:\\u00e9\\ud83d\\ude00\nd  x, \\\n   #y\ne\nf\\ \\:=\\ \\t\\q\\\\\ng==${a} # x\\",
      {"a.b": "é ", "c": "é😀", "d": "x, #y", "e": "", "f :": " \tq\\", "g": "=${a} # x"}),
+    ("properties", "[0]=x\n[a.b] = [c]\n[d] e\n\\[db]\nf=\\\n[g]\n#[h]\n[i\nj]",
+     {"[0]": "x", "[a.b]": "[c]", "[d]": "e", "[db]": "", "f": "[g]", "[i": "", "j]": ""}),
+    ("env", "A='\n[db]\n'\nB=[db]\n# [db]", {"A": "\n[db]\n", "B": "[db]"}),
     ("consul", '[{"key": "a", "value": "w6k="},\n{"key": "e", "value": ""}, {"key": "f/"}]',
      {"a": "é", "e": "", "f/": ""}),
     ("csv", "a,1\n", {"a": "1"}),
@@ -111,6 +114,9 @@ REFUSED = [
     ("properties", "a=\\ud83dx\n", "line 1: \\u needs"),
     ("properties", "a=1\n#---\nb=2\n", "line 2: for Spring Boot, a second document"),
     ("properties", "a=1\r\n!--- ", "line 2: for Spring Boot, a second document"),
+    *((name, f'title = "Shop"\n{header}', "line 2: this is a section header, but TOML and INI are not supported")
+      for name in ("env", "properties")
+      for header in ("[db]", "[db]\r\nhost=a", " \t[a.b] \n", "[[db]]\n", '[remote "a"]\n', "[db] # c", "[db];c")),
     ("properties", "=1\n", "line 1: the key is empty"),
     ("consul", json.dumps([{"key": f"k{i}", "value": "MQ=="} for i in range(600)] + [{"key": "z", "value": "1"}]),
      "not valid base64"),
