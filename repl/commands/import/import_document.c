@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <search.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -13,6 +14,11 @@ struct name {
     uint64_t line;
     size_t at, key_bytes, value_bytes; /* in `bytes`: the key, then the value */
     bool is_folder;
+};
+
+struct label {
+    struct bytes name; /* a copy, which follows this struct */
+    size_t place;
 };
 
 int import_document_fail(const struct import_document *document, uint64_t line, const char *format,
@@ -89,6 +95,36 @@ int import_document_check_section(const struct import_document *document, uint64
     return import_document_fail(document, line,
                                 "this is a section header, but TOML and INI are not supported: "
                                 "convert the file to JSON or YAML");
+}
+
+/* ---- labels ---- */
+
+static int compare_labels(const void *a, const void *b)
+{
+    const struct label *first = a, *second = b;
+    return bytes_compare(first->name, second->name);
+}
+
+bool import_document_add_label(struct import_document *document, struct bytes name, size_t place)
+{
+    struct label *label = memory_new(sizeof(*label) + name.length);
+    *label = (struct label){{memcpy(label + 1, name.bytes, name.length), name.length}, place};
+    struct label **found = tsearch(label, &document->labels, compare_labels);
+    if (!found)
+        memory_fail(0);
+    if (*found == label)
+        return true;
+    free(label);
+    return false;
+}
+
+bool import_document_find_label(const struct import_document *document, struct bytes name,
+                                size_t *ret_place)
+{
+    struct label **found = tfind(&(struct label){.name = name}, &document->labels, compare_labels);
+    if (found)
+        *ret_place = (*found)->place;
+    return found;
 }
 
 /* ---- names ---- */
@@ -179,6 +215,8 @@ bool import_document_next(const struct import_document *document, size_t *at,
 
 void import_document_free(struct import_document *document)
 {
+    tdestroy(document->labels, free);
+    document->labels = nullptr;
     buffer_free(&document->path);
     buffer_free(&document->names);
     buffer_free(&document->bytes);

@@ -14,6 +14,7 @@ struct import_document {
     struct buffer path;       /* the names of the open folders, each followed by a slash */
     struct buffer names;      /* struct name, in the order in which they were added */
     struct buffer bytes;      /* their keys and values */
+    void *labels;             /* a tree of search.h */
     size_t size;              /* counts towards REPL_IMPORT_DOCUMENT_BYTES_MAX */
 };
 
@@ -38,6 +39,12 @@ int import_document_fail(const struct import_document *document, uint64_t line, 
 int import_document_check_section(const struct import_document *document, uint64_t line,
                                   const char *text);
 int import_document_check_duplicates(const struct import_document *document);
+
+/* A label is a name by which the file refers to an earlier part of itself: an anchor of YAML, or a
+ * variable of .env. The parser chooses what `place` means. False if the label already exists. */
+bool import_document_add_label(struct import_document *document, struct bytes name, size_t place);
+bool import_document_find_label(const struct import_document *document, struct bytes name,
+                                size_t *ret_place);
 
 /* Gets the entry at *at, which begins at 0, and advances. False after the last entry. */
 bool import_document_next(const struct import_document *document, size_t *at,

@@ -14,7 +14,8 @@
 struct parser {
     struct import_document *document;
     const char *at;
-    uint64_t line; /* where the assignment begins */
+    uint64_t line;  /* where the assignment begins */
+    size_t entries; /* the number of those that were added */
     struct buffer value;
 };
 
@@ -39,17 +40,15 @@ static int take_expanded(struct parser *parser)
     struct bytes name = {(const uint8_t *)at + 2, strspn(at + 2, NAME_BYTES)};
     bool has_braces = at[1] == '{' && name.bytes[name.length] == '}';
     struct import_entry entry;
-    for (size_t i = 0; has_braces && import_document_next(parser->document, &i, &entry);)
-        if (!bytes_compare(name, (struct bytes){entry.key.bytes, entry.key.length})) {
-            buffer_append(&parser->value, entry.value.bytes, entry.value.length);
-            parser->at += name.length + 3;
-            return parser->value.length > LIMIT_VALUE_BYTES_CAP
-                       ? fail(parser, "the value is too long")
-                       : 0;
-        }
-    return fail(parser,
-                "$ is ambiguous: to keep it, put the value in single quotes; only ${NAME} is "
-                "replaced, without a default, and only if an earlier line sets NAME");
+    size_t place;
+    if (!has_braces || !import_document_find_label(parser->document, name, &place) ||
+        !import_document_next(parser->document, &place, &entry))
+        return fail(parser,
+                    "$ is ambiguous: to keep it, put the value in single quotes; only ${NAME} is "
+                    "replaced, without a default, and only if an earlier line sets NAME");
+    buffer_append(&parser->value, entry.value.bytes, entry.value.length);
+    parser->at += name.length + 3;
+    return parser->value.length > LIMIT_VALUE_BYTES_CAP ? fail(parser, "the value is too long") : 0;
 }
 
 static int parse_quoted(struct parser *parser)
@@ -107,7 +106,11 @@ static int parse_assignment(struct parser *parser)
     parser->value.length = 0;
     int code = is_one_of(*parser->at, "'\"") ? parse_quoted(parser) : parse_unquoted(parser);
     struct bytes value = buffer_bytes(&parser->value);
-    return code ? code : import_document_add(parser->document, parser->line, name, &value);
+    if (code)
+        return code;
+    /* import_document_check_duplicates reports a name that occurs again. */
+    (void)import_document_add_label(parser->document, name, parser->entries++);
+    return import_document_add(parser->document, parser->line, name, &value);
 }
 
 int import_parse_env(struct import_document *document, char *text)

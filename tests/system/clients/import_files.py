@@ -10,6 +10,7 @@ import json
 import os
 import random
 import re
+import resource
 import subprocess
 import sys
 import unittest
@@ -105,7 +106,7 @@ REFUSED = [
     ("env", " \r\n", "there is nothing in it"),
     ("env", "A=`id`\n", "line 1: ` is ambiguous"),
     *(("env", f"A=1\nB={value}\n", "line 2: $ is ambiguous")
-      for value in ("pa$A", "${HOME}", '"${A:-1}"', "$(id)", "$$", "${A")),
+      for value in ("pa$A", "${HOME}", '"${A:-1}"', "$(id)", "$$", "${A", "${B}", "${}", "${a}", "${AA}")),
     ("env", b"A=1\nB=\xe9\n", "line 2: this is not UTF-8"),
     ("env", "A=1\n".encode("utf-16"), "UTF-16"),
     ("properties", "a=1\nb=\0\n", "line 2: there is a NUL byte"),
@@ -239,6 +240,33 @@ class Formats(Case):
         self.assertIn("env would change 1 of these variables, first JAVA_OPTS", errors)
         self.shell("import", "--format=env", "--prefix", "app", text="http_proxy=p")
         self.assertEqual(variables("--allow", "http_proxy"), {"http_proxy": "p"})
+
+
+class Costs(Case):
+    """A parser reads each file to its end, or to a limit, in a tenth of the CPU time that it is allowed. A search
+    from the beginning for each reference takes minutes. The mistake in the last line keeps the server out of it."""
+
+    def refuse(self, name, text, message):
+        def limit():
+            resource.setrlimit(resource.RLIMIT_CPU, (20, 20))
+            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+            if not is_sanitized:  # AddressSanitizer reserves terabytes
+                resource.setrlimit(resource.RLIMIT_DATA, (256 << 20, 256 << 20))
+        is_sanitized = b"__asan_init" in (BUILD / "conure-repl").read_bytes()
+        done = subprocess.run([BUILD / "conure-repl", "--server", self.node.url, "import", "--format", name],
+                              input=text, text=True, capture_output=True, env={}, preexec_fn=limit)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn(message, done.stderr)
+
+    def test_references(self):
+        text = "".join(f"H{i}=h\nU{i}=${{H{i}}}${{H{i}}}\n" for i in range(200_000))
+        self.refuse("env", text + "H0=", "line 400001: the key of line 1 ")
+
+    def test_comments_and_continued_lines(self):
+        self.refuse("json", '{"a": 1,' + "/**/ //\n" * 1_000_000 + '"a": 1}', "line 1000001: the key of line 1 ")
+        self.refuse("json", "{" + "/* " * 1_000_000, "line 1: invalid JSON")
+        self.refuse("properties", "a=" + "\\u00e9\\\n" * 1_000_000 + "\na", "line 1000002: the key of line 1 ")
+        self.refuse("env", "A=\n" + "# c\n" * 1_000_000 + "A=", "line 1000002: the key of line 1 ")
 
 
 def flatten(tree, path=""):
