@@ -129,6 +129,9 @@
 /* import: a YAML mapping that merges one that merges another, and so on. More levels are refused,
  * because a mapping can merge itself. */
 #define REPL_IMPORT_MERGES_MAX 64u
+/* import: YAML's mappings and lists within each other. A key has no room for more names and slashes.
+ * More levels are refused at once, because libyaml's time for each token grows with the depth. */
+constexpr unsigned REPL_IMPORT_DEPTH_MAX = LIMIT_KEY_BYTES_CAP / 2;
 
 /* revert --prefix, push, copy, move: keys and bytes of one transaction, the most that a server accepts.
  * Further keys are written by further transactions, and larger values alone. */

@@ -1,5 +1,9 @@
 /* Parses a YAML mapping as a tree of names, like parse_json.c. Scalars have no types: they keep their
- * text. libyaml resolves the aliases, and merge keys follow https://yaml.org/type/merge.html. */
+ * text. Merge keys follow https://yaml.org/type/merge.html.
+ *
+ * The first step turns libyaml's events into nodes, and the second step expands their aliases and
+ * merges into keys. yaml_parser_load could do the first step, but it has no limits, and searches all
+ * anchors for each new one. */
 #include "repl/commands/import/import_document.h"
 
 #include "common/text.h"
@@ -11,104 +15,219 @@
 
 #define STANDARD_TAG "tag:yaml.org,2002:"
 
+/* The nodes are in one array, in the order of the file: a list is followed by its items, and a
+ * mapping by a name, its value, the next name and so on. */
+struct node {
+    yaml_event_type_t type; /* of its first event */
+    bool is_merge;
+    uint64_t line;
+    size_t span;       /* the number of its nodes, including itself */
+    size_t to_anchor;  /* an alias stands for the node that is so many places before it */
+    struct bytes text; /* of a scalar; taken over from the event */
+};
+
 struct parser {
     struct import_document *document;
-    yaml_document_t yaml;
+    const char *text;
+    yaml_parser_t yaml;
+    yaml_event_t event;
+    struct buffer nodes;
     size_t mappings; /* the number of those that were collected */
 };
 
 struct member {
-    const yaml_node_t *name, *value;
+    const struct node *name, *value;
     size_t mapping; /* in the order of precedence */
 };
 
-static const yaml_node_t *node_of(struct parser *parser, int id)
+/* ---- from events to nodes ---- */
+
+static int next_event(struct parser *parser)
 {
-    return yaml_document_get_node(&parser->yaml, id);
+    yaml_parser_t *yaml = &parser->yaml;
+    yaml_event_delete(&parser->event);
+    if (yaml_parser_parse(yaml, &parser->event))
+        return 0;
+    if (yaml->error == YAML_MEMORY_ERROR)
+        memory_fail(0);
+    uint64_t line = yaml->error == YAML_READER_ERROR
+                        ? import_count_lines(parser->text, yaml->problem_offset)
+                        : yaml->problem_mark.line;
+    if (!yaml->context)
+        return import_document_fail(parser->document, line + 1, "invalid YAML: %s", yaml->problem);
+    return import_document_fail(parser->document, line + 1, "invalid YAML: %s (line %zu: %s)",
+                                yaml->problem, yaml->context_mark.line + 1, yaml->context);
 }
 
-static uint64_t line_of(const yaml_node_t *node)
+static size_t count_nodes(const struct parser *parser)
 {
-    return node->start_mark.line + 1;
+    return parser->nodes.length / sizeof(struct node);
 }
 
-static struct bytes text_of(const yaml_node_t *node)
+static struct node *node_at(const struct parser *parser, size_t place)
 {
-    return (struct bytes){node->data.scalar.value, node->data.scalar.length};
+    return (struct node *)parser->nodes.bytes + place;
 }
 
-static bool is_plain(const yaml_node_t *node, const char *text)
+static bool is_plain(const yaml_event_t *event)
 {
-    return node->type == YAML_SCALAR_NODE && node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-           !bytes_compare(text_of(node), bytes_of_text(text));
+    return event->type == YAML_SCALAR_EVENT && event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+}
+
+/* True for a tag such as !!str whose name is in the list. */
+static bool is_tag(const yaml_char_t *tag, const char *names)
+{
+    return tag && !strncmp((const char *)tag, STANDARD_TAG, strlen(STANDARD_TAG)) &&
+           word_is_listed((const char *)tag + strlen(STANDARD_TAG), names);
 }
 
 /* With any other tag, such as !vault or !!binary, the text is not the value. */
-static int check_tags(const struct parser *parser)
+static int take_anchor_and_tag(struct parser *parser, const struct node *node,
+                               const yaml_char_t *anchor, const yaml_char_t *tag)
 {
-    for (yaml_node_t *node = parser->yaml.nodes.start; node < parser->yaml.nodes.top; node++) {
-        const char *tag = (const char *)node->tag;
-        if (strncmp(tag, STANDARD_TAG, strlen(STANDARD_TAG)) ||
-            !word_is_listed(tag + strlen(STANDARD_TAG),
-                            "map seq str int float bool null timestamp"))
-            return import_document_fail(parser->document, line_of(node),
-                                        "the tag %.60s is not supported: write the value itself",
-                                        tag);
-    }
+    if (tag && strcmp((const char *)tag, "!") != 0 &&
+        !is_tag(tag, "map seq str int float bool null timestamp") &&
+        !(node->is_merge && is_tag(tag, "merge")))
+        return import_document_fail(parser->document, node->line,
+                                    "the tag %.60s is not supported: write the value itself", tag);
+    if (anchor && !import_document_add_label(parser->document, bytes_of_text((const char *)anchor),
+                                             count_nodes(parser) - 1))
+        return import_document_fail(parser->document, node->line,
+                                    "the anchor &%.60s occurs again: rename it", anchor);
     return 0;
+}
+
+static int keep_scalar(struct parser *parser, struct node *node)
+{
+    auto scalar = &parser->event.data.scalar;
+    node->text = (struct bytes){scalar->value, scalar->length};
+    scalar->value = nullptr;
+    node->is_merge = !bytes_compare(node->text, bytes_of_text("<<")) &&
+                     (is_plain(&parser->event) || is_tag(scalar->tag, "merge"));
+    return take_anchor_and_tag(parser, node, scalar->anchor, scalar->tag);
+}
+
+static int keep_node(struct parser *parser)
+{
+    const yaml_event_t *event = &parser->event;
+    auto data = &event->data;
+    size_t place = count_nodes(parser), anchor;
+    struct node *node = (struct node *)buffer_extend(&parser->nodes, sizeof(*node));
+    *node = (struct node){.type = event->type, .line = event->start_mark.line + 1};
+    if (event->type == YAML_SCALAR_EVENT)
+        return keep_scalar(parser, node);
+    if (event->type == YAML_MAPPING_START_EVENT)
+        return take_anchor_and_tag(parser, node, data->mapping_start.anchor,
+                                   data->mapping_start.tag);
+    if (event->type == YAML_SEQUENCE_START_EVENT)
+        return take_anchor_and_tag(parser, node, data->sequence_start.anchor,
+                                   data->sequence_start.tag);
+    const char *name = (const char *)data->alias.anchor;
+    if (!import_document_find_label(parser->document, bytes_of_text(name), &anchor))
+        return import_document_fail(parser->document, node->line,
+                                    "invalid YAML: found undefined alias *%.60s", name);
+    node->to_anchor = place - anchor;
+    return 0;
+}
+
+/* Reads the node that begins with the current event, and the nodes within it. */
+static int read_node(struct parser *parser, unsigned depth, bool keep)
+{
+    const yaml_event_t *event = &parser->event;
+    uint64_t line = event->start_mark.line + 1;
+    size_t place = count_nodes(parser);
+    if (depth > REPL_IMPORT_DEPTH_MAX)
+        return import_document_fail(parser->document, line,
+                                    "mappings and lists are nested more than %u levels deep",
+                                    REPL_IMPORT_DEPTH_MAX);
+    int code = import_document_count(parser->document, line, 0);
+    if (!code && keep)
+        code = keep_node(parser);
+    if (event->type == YAML_MAPPING_START_EVENT || event->type == YAML_SEQUENCE_START_EVENT)
+        while (!code && !(code = next_event(parser)) && event->type != YAML_MAPPING_END_EVENT &&
+               event->type != YAML_SEQUENCE_END_EVENT)
+            code = read_node(parser, depth + 1, keep);
+    if (!code && keep)
+        node_at(parser, place)->span = count_nodes(parser) - place;
+    return code;
+}
+
+/* An empty document, as after a final "---", does not count. */
+static int read_document(struct parser *parser)
+{
+    uint64_t line = parser->event.start_mark.line + 1;
+    int code = next_event(parser);
+    if (code || (is_plain(&parser->event) && !parser->event.data.scalar.length))
+        return code;
+    if (count_nodes(parser))
+        return import_document_fail(
+            parser->document, line,
+            "a second document begins: split the file, and import each one");
+    return read_node(parser, 0, true);
+}
+
+/* ---- from nodes to keys ---- */
+
+static const struct node *after(const struct node *node)
+{
+    return node + node->span;
+}
+
+static const struct node *resolve(const struct node *node)
+{
+    return node - node->to_anchor;
 }
 
 /* Appends the members of a mapping, and then those that it merges. They count towards the limit even
  * if they yield no key, because aliases can repeat this work. */
-static int collect(struct parser *parser, const yaml_node_t *node, unsigned depth,
+static int collect(struct parser *parser, const struct node *node, unsigned depth,
                    struct buffer *into)
 {
     struct import_document *document = parser->document;
-    const yaml_node_t *merged = NULL;
+    const struct node *merged = nullptr;
     size_t mapping = parser->mappings++;
-    if (node->type != YAML_MAPPING_NODE)
-        return import_document_fail(document, line_of(node), "expected a mapping: \"name: value\"");
+    if (node->type != YAML_MAPPING_START_EVENT)
+        return import_document_fail(document, node->line, "expected a mapping: \"name: value\"");
     if (depth > REPL_IMPORT_MERGES_MAX)
-        return import_document_fail(document, line_of(node), "<< is nested more than %u times",
+        return import_document_fail(document, node->line, "<< is nested more than %u times",
                                     REPL_IMPORT_MERGES_MAX);
-    int code = import_document_count(document, line_of(node), 0);
-    for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
-         !code && pair < node->data.mapping.pairs.top; pair++) {
-        struct member member = {node_of(parser, pair->key), node_of(parser, pair->value), mapping};
-        uint64_t line = line_of(member.name);
-        if (member.name->type != YAML_SCALAR_NODE)
+    int code = import_document_count(document, node->line, 0);
+    for (const struct node *name = node + 1; !code && name < after(node);
+         name = after(after(name))) {
+        struct member member = {resolve(name), resolve(after(name)), mapping};
+        uint64_t line = member.name->line;
+        if (member.name->type != YAML_SCALAR_EVENT)
             return import_document_fail(document, line,
                                         "a name must be a scalar; {{ text }} needs quotes");
-        if (is_plain(member.name, "<<") && merged)
+        if (member.name->is_merge && merged)
             return import_document_fail(document, line, "<< occurs again: write <<: [*a, *b]");
-        if (is_plain(member.name, "<<"))
+        if (member.name->is_merge)
             merged = member.value;
         else
             buffer_append(into, &member, sizeof(member));
-        code = import_document_count(document, line, text_of(member.name).length);
+        code = import_document_count(document, line, member.name->text.length);
     }
     if (code || !merged)
         return code;
-    if (merged->type != YAML_SEQUENCE_NODE)
+    if (merged->type != YAML_SEQUENCE_START_EVENT)
         return collect(parser, merged, depth + 1, into);
-    for (const yaml_node_item_t *item = merged->data.sequence.items.start;
-         !code && item < merged->data.sequence.items.top; item++)
-        code = collect(parser, node_of(parser, *item), depth + 1, into);
+    for (const struct node *item = merged + 1; !code && item < after(merged); item = after(item))
+        code = collect(parser, resolve(item), depth + 1, into);
     return code;
 }
 
 static int compare_members(const void *a, const void *b)
 {
     const struct member *first = a, *second = b;
-    int order = bytes_compare(text_of(first->name), text_of(second->name));
+    int order = bytes_compare(first->name->text, second->name->text);
     return order ? order : (first->mapping > second->mapping) - (first->mapping < second->mapping);
 }
 
 static int add_node(struct parser *parser, uint64_t line, struct bytes name,
-                    const yaml_node_t *node);
+                    const struct node *node);
 
 /* Of the members with one name, only those of the first mapping are added. */
-static int add_mapping(struct parser *parser, const yaml_node_t *node)
+static int add_mapping(struct parser *parser, const struct node *node)
 {
     struct buffer collected = {0};
     int code = collect(parser, node, 0, &collected);
@@ -117,86 +236,58 @@ static int add_mapping(struct parser *parser, const yaml_node_t *node)
     if (count)
         qsort(members, count, sizeof(*members), compare_members);
     for (size_t i = 0, first = 0; !code && i < count; i++) {
-        struct bytes name = text_of(members[i].name);
-        if (bytes_compare(text_of(members[first].name), name))
+        const struct node *name = members[i].name;
+        if (bytes_compare(members[first].name->text, name->text))
             first = i;
         if (members[i].mapping == members[first].mapping)
-            code = add_node(parser, line_of(members[i].name), name, members[i].value);
+            code = add_node(parser, name->line, name->text, members[i].value);
     }
     buffer_free(&collected);
     return code;
 }
 
-static int add_sequence(struct parser *parser, const yaml_node_t *node)
+static int add_sequence(struct parser *parser, const struct node *node)
 {
-    const yaml_node_item_t *items = node->data.sequence.items.start;
+    uint64_t index = 0;
     int code = 0;
-    for (size_t i = 0; !code && items + i < node->data.sequence.items.top; i++) {
-        const yaml_node_t *item = node_of(parser, items[i]);
+    for (const struct node *item = node + 1; !code && item < after(node); item = after(item)) {
         char digits[TEXT_NUMBER_BYTES];
-        (void)text_write_number(digits, i);
-        code = add_node(parser, line_of(item), bytes_of_text(digits), item);
+        (void)text_write_number(digits, index++);
+        code = add_node(parser, item->line, bytes_of_text(digits), resolve(item));
     }
     return code;
 }
 
 static int add_node(struct parser *parser, uint64_t line, struct bytes name,
-                    const yaml_node_t *node)
+                    const struct node *node)
 {
     size_t outer = parser->document->path.length;
-    if (node->type == YAML_SCALAR_NODE) {
-        struct bytes value = text_of(node);
-        return import_document_add(parser->document, line, name, &value);
-    }
-    int code = import_document_add(parser->document, line, name, NULL);
+    if (node->type == YAML_SCALAR_EVENT)
+        return import_document_add(parser->document, line, name, &node->text);
+    int code = import_document_add(parser->document, line, name, nullptr);
     if (!code)
-        code = (node->type == YAML_MAPPING_NODE ? add_mapping : add_sequence)(parser, node);
+        code = (node->type == YAML_MAPPING_START_EVENT ? add_mapping : add_sequence)(parser, node);
     parser->document->path.length = outer;
     return code;
 }
 
-/* An empty document, as after a final "---", does not count. */
-static int add_document(struct parser *parser, const yaml_node_t *root)
-{
-    if (is_plain(root, ""))
-        return 0;
-    if (parser->mappings)
-        return import_document_fail(
-            parser->document, parser->yaml.start_mark.line + 1,
-            "a second document begins: split the file, and import each one");
-    int code = check_tags(parser);
-    return code ? code : add_mapping(parser, root);
-}
-
-static int fail_syntax(const struct import_document *document, const yaml_parser_t *yaml,
-                       const char *text)
-{
-    if (yaml->error == YAML_MEMORY_ERROR)
-        memory_fail(0);
-    uint64_t line = yaml->error == YAML_READER_ERROR
-                        ? import_count_lines(text, yaml->problem_offset)
-                        : yaml->problem_mark.line;
-    if (!yaml->context)
-        return import_document_fail(document, line + 1, "invalid YAML: %s", yaml->problem);
-    return import_document_fail(document, line + 1, "invalid YAML: %s (line %zu: %s)",
-                                yaml->problem, yaml->context_mark.line + 1, yaml->context);
-}
-
 int import_parse_yaml(struct import_document *document, char *text)
 {
-    struct parser parser = {.document = document};
-    yaml_parser_t yaml;
+    struct parser parser = {.document = document, .text = text};
     int code = 0;
-    if (!yaml_parser_initialize(&yaml))
+    if (!yaml_parser_initialize(&parser.yaml))
         memory_fail(0);
-    yaml_parser_set_input_string(&yaml, (const uint8_t *)text, strlen(text));
-    for (bool has_root = true; has_root && !code; yaml_document_delete(&parser.yaml)) {
-        if (!yaml_parser_load(&yaml, &parser.yaml))
-            code = fail_syntax(document, &yaml, text);
-        has_root = !code && node_of(&parser, 1);
-        if (has_root)
-            code = add_document(&parser, node_of(&parser, 1));
-    }
-    yaml_parser_delete(&yaml);
+    yaml_parser_set_input_string(&parser.yaml, (const uint8_t *)text, strlen(text));
+    while (!code && !(code = next_event(&parser)) && parser.event.type != YAML_STREAM_END_EVENT)
+        if (parser.event.type == YAML_DOCUMENT_START_EVENT)
+            code = read_document(&parser);
+    yaml_event_delete(&parser.event);
+    yaml_parser_delete(&parser.yaml);
+    document->size = 0; /* each of the two steps may use the whole limit */
+    if (!code && count_nodes(&parser))
+        code = add_mapping(&parser, node_at(&parser, 0));
+    for (size_t i = 0; i < count_nodes(&parser); i++)
+        free((void *)node_at(&parser, i)->text.bytes);
+    buffer_free(&parser.nodes);
     return code;
 }

@@ -44,6 +44,12 @@ ACCEPTED = [
     ("yaml", "a: &a {x: 1, d: {p: 1}}\nb: &b {<<: *a, x: 2, y: 2}\nc: {d: {q: 3}, <<: [*b, *a], '<<': 4}\n",
      {"a/x": "1", "a/d/p": "1", "b/x": "2", "b/y": "2", "b/d/p": "1", "c/x": "2", "c/y": "2", "c/d/q": "3",
       "c/<<": "4"}),
+    ("yaml", "a: &a {x: 1}\nb:\n  !!merge <<: *a\nc: {!!merge '<<': [*a], y: !!merge <<}\n",
+     {"a/x": "1", "b/x": "1", "c/x": "1", "c/y": "<<"}),
+    ("yaml", "&n a: &l !!seq [&s ! x, [*s], {*s : *n}, y]\nb: *l\nc: {<<: &m [{p: 1}, {p: 2, q: 2}]}\nd: {<<: *m}",
+     {"a/0": "x", "a/1/0": "x", "a/2/x": "a", "a/3": "y", "b/0": "x", "b/1/0": "x", "b/2/x": "a", "b/3": "y",
+      "c/p": "1", "c/q": "2", "d/p": "1", "d/q": "2"}),
+    ("yaml", "a: " + "[" * 512 + "]" * 512 + '\nb: "x\\0y"', {"b": "x\0y"}),
     ("env", "# c\n\nHOSTS=a,b\n export B = é x # c\nE=\nF= # c\nC=#fff\nP=C:\\new\nQ=a'b\"$\nEXPORTS=1",
      {"HOSTS": "a,b", "B": "é x", "E": "", "F": "", "C": "#fff", "P": "C:\\new", "Q": "a'b\"$", "EXPORTS": "1"}),
     ("env", "A='$x\\n #\nb' # c\nB=\"\\\"\\t\\\\\\$x\\d\\n\ny\"\nC=1\nD=${C}.${C}\nE=\"${D} \"\n",
@@ -78,6 +84,14 @@ REFUSED = [
     ("yaml", "a: 1\n---\nb: 1\n", "line 2: a second document"),
     ("yaml", "a: 1\nb: !vault x\n", "line 2: the tag !vault"),
     ("yaml", "a: !!binary eA==\n", "line 1: the tag"),
+    ("yaml", "a: 1\nb: !!set {x}\n", "line 2: the tag"),
+    ("yaml", "a: 1\nb: !reference [x]\n", "line 2: the tag !reference"),
+    ("yaml", "a: 1\n!!merge b: {c: 1}\n", "line 2: the tag"),
+    ("yaml", "a: 1\n!x <<: {c: 1}\n", "line 2: the tag !x"),
+    ("yaml", "<<: {a: 1}\n!!merge <<: {b: 1}\n", "line 2: << occurs again"),
+    ("yaml", "a: &x 1\nb: &x [2]\n", "line 2: the anchor &x occurs again"),
+    ("yaml", "a: *b\nb: &b 1\n", "line 1: invalid YAML: found undefined alias *b"),
+    ("yaml", "a: " + "[" * 513 + "]" * 513, "line 1: mappings and lists are nested more than 512 levels deep"),
     ("yaml", "a: {{ x }}\n", "line 1: a name must be a scalar"),
     ("yaml", "A=1\n", "line 1: expected a mapping"),
     ("yaml", "a:\n  <<: 1\n", "line 2: expected a mapping"),
@@ -261,6 +275,16 @@ class Costs(Case):
     def test_references(self):
         text = "".join(f"H{i}=h\nU{i}=${{H{i}}}${{H{i}}}\n" for i in range(200_000))
         self.refuse("env", text + "H0=", "line 400001: the key of line 1 ")
+
+    def test_anchors(self):
+        text = "a:\n" + "".join(f"- &a{i} v\n- *a{i}\n" for i in range(200_000))
+        self.refuse("yaml", text + "a:", "line 400002: the key of line 1 ")
+
+    def test_yaml_beyond_the_limits(self):
+        for level in "[", "{a: ", "- ", "{<<: ":
+            self.refuse("yaml", "a:\n " + level * 1_000_000, "line 2: mappings and lists are nested")
+        for item in "1,", "[],", "*a,":
+            self.refuse("yaml", "a: &a [" + item * 10_000_000 + "]", "line 1: the keys and values exceed 64 MiB")
 
     def test_comments_and_continued_lines(self):
         self.refuse("json", '{"a": 1,' + "/**/ //\n" * 1_000_000 + '"a": 1}', "line 1000001: the key of line 1 ")
