@@ -1,6 +1,6 @@
 /* Parses a JSON object as a tree of names. The elements of a list are named 0, 1 and so on. Numbers,
- * true, false and null keep their text. Comments and a comma after the last member are allowed, as in the
- * configuration files of .NET and TypeScript. */
+ * true and false keep their text, and null is an empty value. Comments and a comma after the last
+ * member are allowed, as in the configuration files of .NET and TypeScript. */
 #include "repl/commands/import/import_document.h"
 
 #include "common/text.h"
@@ -64,7 +64,7 @@ static int parse_value(struct parser *parser, uint64_t line, struct bytes name)
                      : !json_skip_value(&parser->reader))
         return expected(parser,
                         first == '"' ? "a string in one line, with valid escapes" : "a value");
-    if (first != '"')
+    if (first != '"' && first != 'n')
         text.length = (size_t)(parser->reader.at - text.bytes);
     return import_document_add(document, line, name, &(struct bytes){text.bytes, text.length});
 }

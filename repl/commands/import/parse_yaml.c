@@ -1,5 +1,5 @@
-/* Parses a YAML mapping as a tree of names, like parse_json.c. Scalars have no types: they keep their
- * text. Merge keys follow https://yaml.org/type/merge.html.
+/* Parses a YAML mapping as a tree of names, like parse_json.c. Scalars keep their text, except that
+ * a null is an empty value. Merge keys follow https://yaml.org/type/merge.html.
  *
  * The first step turns libyaml's events into nodes, and the second step expands their aliases and
  * merges into keys. yaml_parser_load could do the first step, but it has no limits, and searches all
@@ -19,7 +19,8 @@
  * mapping by a name, its value, the next name and so on. */
 struct node {
     yaml_event_type_t type; /* of its first event */
-    bool is_merge;
+    bool is_merge;          /* as a name */
+    bool is_null;           /* as a value */
     uint64_t line;
     size_t span;       /* the number of its nodes, including itself */
     size_t to_anchor;  /* an alias stands for the node that is so many places before it */
@@ -104,6 +105,10 @@ static int keep_scalar(struct parser *parser, struct node *node)
     scalar->value = nullptr;
     node->is_merge = !bytes_compare(node->text, bytes_of_text("<<")) &&
                      (is_plain(&parser->event) || is_tag(scalar->tag, "merge"));
+    node->is_null = scalar->tag
+                        ? is_tag(scalar->tag, "null")
+                        : is_plain(&parser->event) &&
+                              word_is_listed((const char *)node->text.bytes, "~ null Null NULL");
     return take_anchor_and_tag(parser, node, scalar->anchor, scalar->tag);
 }
 
@@ -263,7 +268,8 @@ static int add_node(struct parser *parser, uint64_t line, struct bytes name,
 {
     size_t outer = parser->document->path.length;
     if (node->type == YAML_SCALAR_EVENT)
-        return import_document_add(parser->document, line, name, &node->text);
+        return import_document_add(parser->document, line, name,
+                                   node->is_null ? &(struct bytes){} : &node->text);
     int code = import_document_add(parser->document, line, name, nullptr);
     if (!code)
         code = (node->type == YAML_MAPPING_START_EVENT ? add_mapping : add_sequence)(parser, node);

@@ -32,14 +32,21 @@ ACCEPTED = [
     ("json",
      '{"a": {"no": false, "v": 1.10, "big": 12345678901234567890e+1,\n'
      '"n": null, "é": "\\ud83d\\ude00\\n\\u0000"}, "e": ""}',
-     {"a/no": "false", "a/v": "1.10", "a/big": "12345678901234567890e+1", "a/n": "null", "a/é": "😀\n\0", "e": ""}),
+     {"a/no": "false", "a/v": "1.10", "a/big": "12345678901234567890e+1", "a/n": "", "a/é": "😀\n\0", "e": ""}),
     ("json", '{"l": [1, [2], {"a": 3}], "none": [], "nothing": {}, "key": "k"}',
      {"l/0": "1", "l/1/0": "2", "l/2/a": "3", "key": "k"}),
     ("json", '// {"x": 1}\n{"a": /* \n */ "http://b/*c*/", // "d"\n"l": [1/**/,\n],\n} //',
      {"a": "http://b/*c*/", "l/0": "1"}),
     ("properties", "# ---\n#----\n #---\n#--\na=\\\n#---\n", {"a": "#---"}),
     ("yaml", "  a: no # c\n  v: 1.10\n  z: 007\n  e:\n  n: ~\n  é: 'it''s'\n  t: !!str 5\n  l: [x, y: \"\\t\"]\n",
-     {"a": "no", "v": "1.10", "z": "007", "e": "", "n": "~", "é": "it's", "t": "5", "l/0": "x", "l/1/y": "\t"}),
+     {"a": "no", "v": "1.10", "z": "007", "e": "", "n": "", "é": "it's", "t": "5", "l/0": "x", "l/1/y": "\t"}),
+    ("json", '{"null": [null, "null", "~"]}', {"null/0": "", "null/1": "null", "null/2": "~"}),
+    ("yaml", "a: [~, null, Null, NULL, !!null '', !!null 'null', &n ~, *n]\nb: !!null\n",
+     {f"a/{i}": "" for i in range(8)} | {"b": ""}),
+    ("yaml", "a: 'null'\nb: \"~\"\nc: !!str null\nd: ! ~\ne: nULL\nf: ~ null\ng: nul\nh: |-\n  null\n",
+     {"a": "null", "b": "~", "c": "null", "d": "~", "e": "nULL", "f": "~ null", "g": "nul", "h": "null"}),
+    ("yaml", "null: &n ~\n*n : 1\nb: {<<: {x: 1, y: {z: 1}}, x: ~, y: null}",
+     {"null": "", "~": "1", "b/x": "", "b/y": ""}),
     ("yaml", "---\na: |\n  x\n  y\nb: >-\n  x\n  y\n---\n", {"a": "x\ny\n", "b": "x y"}),
     ("yaml", "a: &a {x: 1, d: {p: 1}}\nb: &b {<<: *a, x: 2, y: 2}\nc: {d: {q: 3}, <<: [*b, *a], '<<': 4}\n",
      {"a/x": "1", "a/d/p": "1", "b/x": "2", "b/y": "2", "b/d/p": "1", "c/x": "2", "c/y": "2", "c/d/q": "3",
@@ -73,6 +80,7 @@ REFUSED = [
     ("json", '{"a": 1, /*\n*/,}', "line 2: invalid JSON: expected a name"),
     ("json", '{"a": [\n,]}', "line 2: invalid JSON: expected a value"),
     ("json", '{"a": 1\n/*/ }', "line 2: invalid JSON: expected a comma"),
+    ("json", '{"a": nul}', "line 1: invalid JSON: expected a value"),
     ("json", '{"a": 007}', "line 1: invalid JSON: expected a comma"),
     ("json", '{"a": "\\ud83d"}', "line 1: invalid JSON: expected a string"),
     ("json", '{"a": 1}\n{"b": 1}', "line 2: expected one JSON object"),
@@ -295,9 +303,15 @@ class Costs(Case):
 
 def flatten(tree, path=""):
     if not isinstance(tree, (dict, list)):
-        return {path[:-1]: tree if isinstance(tree, str) else json.dumps(tree)}
+        return {path[:-1]: tree if isinstance(tree, str) else "" if tree is None else json.dumps(tree)}
     members = tree.items() if isinstance(tree, dict) else enumerate(tree)
     return {key: value for name, member in members for key, value in flatten(member, f"{path}{name}/").items()}
+
+
+class TextLoader(yaml.SafeLoader):
+    """Resolves nulls and merges, and keeps the text of all other scalars."""
+    yaml_constructors = yaml.SafeLoader.yaml_constructors | {
+        f"tag:yaml.org,2002:{name}": yaml.SafeLoader.construct_scalar for name in ("bool", "int", "float")}
 
 
 class Parsers(Case):
@@ -333,7 +347,19 @@ class Parsers(Case):
             text = yaml.dump(self.tree(), allow_unicode=self.random.random() < 0.5, width=self.random.choice([10, 80]),
                              default_flow_style=self.random.choice([None, True, False]),
                              default_style=self.random.choice([None, *"'\"|>"]))
-            self.check(["--format=yaml"], flatten(yaml.load(text, yaml.BaseLoader)), text)
+            self.check(["--format=yaml"], flatten(yaml.load(text, TextLoader)), text)
+
+    def test_yaml_merges(self):
+        pick = self.random.choice
+        for _ in self.files:
+            text = "m0: &m0 {a: 0}\n"
+            for i in range(1, 7):
+                aliases = [f"*m{self.random.randrange(i)}" for _ in range(3)]
+                members = [f"{name}: {pick([i, '~', f'[{i}]', aliases[0]])}" for name in self.random.sample("abcd", 2)]
+                merged = pick([aliases[1], f"[{aliases[1]}, {aliases[2]}]", f"{{d: x, <<: {aliases[1]}}}"])
+                members.insert(self.random.randrange(3), f"{pick(['', '!!merge '])}<<: {merged}")
+                text += f"m{i}: &m{i} {{{', '.join(members)}}}\n"
+            self.check(["--format=yaml"], flatten(yaml.load(text, TextLoader)), text)
 
     def test_env(self):
         """Leaves out the backslashes about which the parsers disagree."""
