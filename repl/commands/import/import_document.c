@@ -97,6 +97,31 @@ int import_document_check_section(const struct import_document *document, uint64
                                 "convert the file to JSON or YAML");
 }
 
+/* ---- several documents in one file ---- */
+
+bool import_document_begin(struct import_document *document, uint64_t line)
+{
+    if (++document->documents == 2)
+        document->second_line = line;
+    return document->documents == (document->wanted_document ? document->wanted_document : 1);
+}
+
+int import_document_check_selection(const struct import_document *document, const char *hint)
+{
+    uint64_t count = document->documents, wanted = document->wanted_document;
+    if (wanted > count)
+        return error_set(document->error, -EINVAL,
+                         "--document %" PRIu64 ": the file has %" PRIu64
+                         " document%s, not counting empty ones",
+                         wanted, count, count == 1 ? "" : "s");
+    if (!wanted && count > 1)
+        return import_document_fail(
+            document, document->second_line,
+            "a second document begins: select one with --document N, from 1 to %" PRIu64 "%s",
+            count, hint);
+    return 0;
+}
+
 /* ---- labels ---- */
 
 static int compare_labels(const void *a, const void *b)

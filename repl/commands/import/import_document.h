@@ -11,6 +11,8 @@
 struct import_document {
     struct error *error;
     uint64_t wanted_document; /* --document, from 1; 0: the file must have only one */
+    uint64_t documents;       /* the number of those that have begun */
+    uint64_t second_line;     /* where the second one begins */
     struct buffer path;       /* the names of the open folders, each followed by a slash */
     struct buffer names;      /* struct name, in the order in which they were added */
     struct buffer bytes;      /* their keys and values */
@@ -26,6 +28,12 @@ import_parser import_parse_json, import_parse_yaml, import_parse_env, import_par
 /* Parses the rest of the file. */
 int import_document_read(struct import_document *document, struct text_file *file,
                          import_parser *parse);
+
+/* Counts a document of the file that is not empty. True if the parser must add its entries. */
+bool import_document_begin(struct import_document *document, uint64_t line);
+/* After the last document: fails unless exactly one is selected. `hint` ends the error about a
+ * second document. */
+int import_document_check_selection(const struct import_document *document, const char *hint);
 
 /* Adds a value to the open folder. If `value` is NULL, the name opens a folder instead, which lasts
  * until the caller restores the length of `path`. */

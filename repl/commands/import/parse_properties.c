@@ -46,7 +46,6 @@ static const char *take_unicode(const char *at, struct buffer *into)
 static const char *take_text(const char *at, const char *ends, struct buffer *into)
 {
     static const char escapes[] = "tnrf", bytes[] = "\t\n\r\f";
-    into->length = 0;
     while (at && !strchr(ends, *at)) {
         const char *escape = *at == '\\' ? strchr(escapes, at[1]) : NULL;
         if (*at == '\\' && at[1] == 'u') {
@@ -60,14 +59,23 @@ static const char *take_text(const char *at, const char *ends, struct buffer *in
     return at;
 }
 
-static bool split(const char *entry, struct buffer *key, struct buffer *value)
+static int add_entry(struct import_document *document, uint64_t line, const char *entry)
 {
-    const char *at = take_text(entry, BLANKS "=:", key);
-    if (!at)
-        return false;
-    at += strspn(at, BLANKS);
-    at += *at == '=' || *at == ':';
-    return take_text(at + strspn(at, BLANKS), "", value);
+    struct buffer key = {}, value = {};
+    const char *at = take_text(entry, BLANKS "=:", &key);
+    if (at) {
+        at += strspn(at, BLANKS);
+        at += *at == '=' || *at == ':';
+        at = take_text(at + strspn(at, BLANKS), "", &value);
+    }
+    int code = at ? import_document_add(document, line, buffer_bytes(&key),
+                                        &(struct bytes){value.bytes, value.length})
+                  : import_document_fail(document, line,
+                                         "\\u needs four hexadecimal digits, and a surrogate needs "
+                                         "its other half; for a backslash, write \\\\");
+    buffer_free(&key);
+    buffer_free(&value);
+    return code;
 }
 
 /* For Spring Boot, such a comment begins the settings of another profile. */
@@ -79,29 +87,25 @@ static bool is_separator(const char *line)
 
 int import_parse_properties(struct import_document *document, char *text)
 {
-    struct buffer key = {0}, value = {0};
+    uint64_t begin = 1; /* the line of a document that has no entry yet, or 0 */
+    bool is_wanted = false;
     int code = 0;
     for (uint64_t next_line = 1; !code && *text;) {
         uint64_t line = next_line;
         const char *entry = text;
-        bool begins_document = is_separator(text);
+        if (is_separator(text))
+            begin = line;
         text = join_lines(text, &next_line);
+        if (!*entry)
+            continue;
+        if (begin)
+            is_wanted = import_document_begin(document, begin);
+        begin = 0;
         code = import_document_check_section(document, line, entry);
-        if (code)
-            break;
-        if (begins_document)
-            code = import_document_fail(document, line,
-                                        "for Spring Boot, a second document begins here: split the "
-                                        "file, or write # --- if this is only a comment");
-        else if (!split(entry, &key, &value))
-            code = import_document_fail(document, line,
-                                        "\\u needs four hexadecimal digits, and a surrogate needs "
-                                        "its other half; for a backslash, write \\\\");
-        else if (*entry)
-            code = import_document_add(document, line, buffer_bytes(&key),
-                                       &(struct bytes){value.bytes, value.length});
+        if (!code && is_wanted)
+            code = add_entry(document, line, entry);
     }
-    buffer_free(&key);
-    buffer_free(&value);
-    return code;
+    return code ? code
+                : import_document_check_selection(document,
+                                                  "; if this line is only a comment, write # ---");
 }

@@ -164,11 +164,7 @@ static int read_document(struct parser *parser)
     int code = next_event(parser);
     if (code || (is_plain(&parser->event) && !parser->event.data.scalar.length))
         return code;
-    if (count_nodes(parser))
-        return import_document_fail(
-            parser->document, line,
-            "a second document begins: split the file, and import each one");
-    return read_node(parser, 0, true);
+    return read_node(parser, 0, import_document_begin(parser->document, line));
 }
 
 /* ---- from nodes to keys ---- */
@@ -289,6 +285,8 @@ int import_parse_yaml(struct import_document *document, char *text)
             code = read_document(&parser);
     yaml_event_delete(&parser.event);
     yaml_parser_delete(&parser.yaml);
+    if (!code)
+        code = import_document_check_selection(document, "");
     document->size = 0; /* each of the two steps may use the whole limit */
     if (!code && count_nodes(&parser))
         code = add_mapping(&parser, node_at(&parser, 0));

@@ -38,6 +38,7 @@ ACCEPTED = [
     ("json", '// {"x": 1}\n{"a": /* \n */ "http://b/*c*/", // "d"\n"l": [1/**/,\n],\n} //',
      {"a": "http://b/*c*/", "l/0": "1"}),
     ("properties", "# ---\n#----\n #---\n#--\na=\\\n#---\n", {"a": "#---"}),
+    ("properties", "# Licence\n#---\na=1\n#---\n\n# c\n!---", {"a": "1"}),
     ("yaml", "  a: no # c\n  v: 1.10\n  z: 007\n  e:\n  n: ~\n  é: 'it''s'\n  t: !!str 5\n  l: [x, y: \"\\t\"]\n",
      {"a": "no", "v": "1.10", "z": "007", "e": "", "n": "", "é": "it's", "t": "5", "l/0": "x", "l/1/y": "\t"}),
     ("json", '{"null": [null, "null", "~"]}', {"null/0": "", "null/1": "null", "null/2": "~"}),
@@ -89,7 +90,7 @@ REFUSED = [
     ("json", '{"a":' + "[" * 100_000, "line 1: the key is too long"),
     ("yaml", "a/b: 1\na:\n  b: 1\n", 'line 3: the key of line 1 occurs again: "a/b"'),
     ("yaml", "a: 1\n'a': {b: 1}\n", "line 2: the key of line 1"),
-    ("yaml", "a: 1\n---\nb: 1\n", "line 2: a second document"),
+    ("yaml", "a: 1\n---\nb: 1\n", "line 2: a second document begins: select one with --document N, from 1 to 2\n"),
     ("yaml", "a: 1\nb: !vault x\n", "line 2: the tag !vault"),
     ("yaml", "a: !!binary eA==\n", "line 1: the tag"),
     ("yaml", "a: 1\nb: !!set {x}\n", "line 2: the tag"),
@@ -135,8 +136,8 @@ REFUSED = [
     ("properties", "a=\\\n  1\n\\u0061 2\n", "line 3: the key of line 1"),
     ("properties", "a=C:\\users\n", "line 1: \\u needs"),
     ("properties", "a=\\ud83dx\n", "line 1: \\u needs"),
-    ("properties", "a=1\n#---\nb=2\n", "line 2: for Spring Boot, a second document"),
-    ("properties", "a=1\r\n!--- ", "line 2: for Spring Boot, a second document"),
+    ("properties", "a=1\n#---\nb=2\n", "line 2: a second document begins: select one with --document N"),
+    ("properties", "a=1\r\n!--- \r\na", "from 1 to 2; if this line is only a comment, write # ---"),
     *((name, f'title = "Shop"\n{header}', "line 2: this is a section header, but TOML and INI are not supported")
       for name in ("env", "properties")
       for header in ("[db]", "[db]\r\nhost=a", " \t[a.b] \n", "[[db]]\n", '[remote "a"]\n', "[db] # c", "[db];c")),
