@@ -4,12 +4,13 @@
 #include "common/json_bytes.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-void ndjson_add_record(struct buffer *into, const struct tree_record *record)
+void ndjson_add_record(struct buffer *into, const struct tree_record *record, uint64_t lease,
+                       uint64_t ttl_ms)
 {
-    char tail[48];
     buffer_append(into, "{", 1);
     json_append_bytes(into, "key", record->key.bytes, record->key.length);
     buffer_append(into, ",", 1);
@@ -18,9 +19,12 @@ void ndjson_add_record(struct buffer *into, const struct tree_record *record)
         buffer_printf(into, ",\"create_revision\":%llu,\"version\":%llu",
                       (unsigned long long)record->origin.created,
                       (unsigned long long)record->origin.version);
-    int length =
-        snprintf(tail, sizeof(tail), ",\"revision\":%llu}\n", (unsigned long long)record->revision);
-    buffer_append(into, tail, (size_t)length);
+    buffer_printf(into, ",\"revision\":%" PRIu64, record->revision);
+    if (lease)
+        buffer_printf(into, ",\"lease\":%" PRIu64, lease);
+    if (ttl_ms)
+        buffer_printf(into, ",\"ttl\":%" PRIu64, (ttl_ms + 999) / 1000);
+    buffer_append(into, "}\n", 2);
 }
 
 void ndjson_add_end(struct buffer *into, uint64_t count, uint64_t revision)
@@ -75,6 +79,9 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
     } else if (json_text_is(name, "version")) {
         member = HAS_VERSION;
         read = json_read_number(reader, &line->origin.version);
+    } else if (json_text_is(name, "lease") || json_text_is(name, "ttl")) {
+        line->expires |= json_peek(reader) != 'n' && json_peek(reader) != '0';
+        read = json_skip_value(reader);
     } else {
         read = json_skip_value(reader);
     }

@@ -14,6 +14,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
@@ -144,7 +145,15 @@ static int read_store(struct restore *restore)
 
 static int read_dump(struct restore *restore)
 {
-    int code = tools_load(restore->bulk, restore->in, &restore->restored.index, restore->error);
+    uint64_t expiring;
+    int code =
+        tools_load(restore->bulk, restore->in, &restore->restored.index, &expiring, restore->error);
+    if (expiring)
+        snprintf(restore->restored.notes, sizeof(restore->restored.notes),
+                 "Warning: left out %" PRIu64
+                 " %s with a lease or a TTL, which would never expire. "
+                 "conure-repl import --if-absent adds such keys from this file with their TTL.\n",
+                 expiring, expiring == 1 ? "key" : "keys");
     restore->restored.keys = bulk_keys(restore->bulk);
     return code;
 }
@@ -152,7 +161,10 @@ static int read_dump(struct restore *restore)
 int restore_dump(const char *path, FILE *in, struct error *error)
 {
     struct restore restore = {.in = in, .error = error};
-    return create(&restore, path, read_dump);
+    int code = create(&restore, path, read_dump);
+    if (!code)
+        fputs(restore.restored.notes, stderr);
+    return code;
 }
 
 /* ---- a snapshot of etcd ---- */

@@ -22,7 +22,8 @@ int restore_file(const char *source, const char *path, struct restored *ret_rest
 /* The same, but the new file is next to `source` and is removed. It gets no values from a snapshot of etcd. */
 int restore_try(const char *source, struct restored *ret_restored, struct error *error);
 
-/* Creates `path` from the output of tools_dump, with the same revisions. Results as restore_file. */
+/* Creates `path` from the output of tools_dump, with the same revisions, and prints the notes.
+ * Results as restore_file. */
 int restore_dump(const char *path, FILE *in, struct error *error);
 
 /* Writes a checkpoint of a restored store that has changed. */

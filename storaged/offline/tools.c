@@ -8,7 +8,9 @@
 #include "storaged/history/change_log.h"
 #include "storaged/offline/later_entries.h"
 #include "storaged/offline/ndjson.h"
+#include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/system.h"
 #include "storaged/store/verify.h"
 #include "storaged/tree/reader.h"
 
@@ -102,8 +104,9 @@ struct dump {
     struct buffer lines;
     uint64_t count, keys;
     bool shows_progress;
+    const struct view *view;
     struct lineages lineages;
-    bool lacks_origins; /* a damaged system page must not keep the keys from being saved */
+    bool lacks_lineages; /* a damaged system page must not keep the keys from being saved */
 };
 
 static int dump_flush(struct dump *dump)
@@ -114,13 +117,29 @@ static int dump_flush(struct dump *dump)
     return code;
 }
 
+/* Returns 0 if the record of the lease cannot be read. */
+static uint64_t dump_ttl_ms(struct dump *dump, uint64_t lease)
+{
+    struct system_key key = system_key_of('L', &lease, nullptr);
+    struct cursor cursor = cursor_of_tree(dump->view, TREE_SYSTEM);
+    struct tree_record record;
+    if (!cursor_seek(&cursor, system_bytes(&key), CURSOR_AT_OR_AFTER) &&
+        !cursor_load(&cursor, &record) && !bytes_compare(record.key, system_bytes(&key)))
+        return leases_decode(&record).ttl_ms;
+    dump->lacks_lineages = true;
+    return 0;
+}
+
 static int dump_record(void *context, const struct tree_record *record)
 {
     struct dump *dump = context;
     struct tree_record complete = *record;
-    if (lineage_read_origin(&dump->lineages, record, &complete.origin))
-        dump->lacks_origins = true;
-    ndjson_add_record(&dump->lines, &complete);
+    struct lineage lineage;
+    if (lineage_read(&dump->lineages, record, &lineage))
+        dump->lacks_lineages = true;
+    complete.origin = (struct origin){lineage.created, lineage.version};
+    ndjson_add_record(&dump->lines, &complete, lineage.lease,
+                      lineage.lease ? dump_ttl_ms(dump, lineage.lease) : 0);
     dump->count++;
     if (dump->shows_progress)
         progress_count("records written", dump->count, dump->keys);
@@ -142,6 +161,7 @@ int tools_dump(const char *path, FILE *out, struct error *error)
     struct dump dump = {.out = out,
                         .keys = meta.keys,
                         .shows_progress = !isatty(fileno(out)),
+                        .view = view,
                         .lineages = lineages_of_view(view)};
     code = cursor_walk(view, TREE_KEYS, dump_record, &dump);
     if (!code)
@@ -151,10 +171,10 @@ int tools_dump(const char *path, FILE *out, struct error *error)
         code = error_set(error, TOOLS_FAILED, "%s", pager_damage(view_pager(view)));
     else if (code || written || fflush(out))
         code = error_set(error, TOOLS_FAILED, "cannot write: %s", strerror(errno));
-    else if (dump.lacks_origins)
-        code =
-            error_set(error, TOOLS_FAILED, "all keys were written, but versions may be missing: %s",
-                      pager_damage(view_pager(view)));
+    else if (dump.lacks_lineages)
+        code = error_set(error, TOOLS_FAILED,
+                         "all keys were written, but versions and leases may be missing: %s",
+                         pager_damage(view_pager(view)));
     buffer_free(&dump.lines);
     reader_close(view);
     return code;
@@ -166,7 +186,8 @@ struct load {
     struct text_file in;
     struct bulk *bulk;
     struct buffer text;
-    uint64_t number; /* of the current line */
+    uint64_t number;   /* of the current line */
+    uint64_t expiring; /* keys that were left out */
     struct line end;
     bool has_origins;
 };
@@ -188,6 +209,10 @@ static int load_line(struct load *load, struct error *error)
         return load_fail(load, "there must be nothing after the line with \"count\"", error);
     if (line.is_end) {
         load->end = line;
+        return 0;
+    }
+    if (line.expires) {
+        load->expiring++;
         return 0;
     }
     struct tree_record record = record_of(line.key, line.revision, line.value);
@@ -221,10 +246,10 @@ static int load_lines(struct load *load, struct error *error)
             error, TOOLS_FAILED,
             "the last line, with \"count\", is missing: the input ends after line %llu",
             (unsigned long long)load->number);
-    if (load->end.count != bulk_keys(load->bulk))
+    uint64_t records = bulk_keys(load->bulk) + load->expiring;
+    if (load->end.count != records)
         return error_set(error, TOOLS_FAILED, "there are %llu records, but the last line says %llu",
-                         (unsigned long long)bulk_keys(load->bulk),
-                         (unsigned long long)load->end.count);
+                         (unsigned long long)records, (unsigned long long)load->end.count);
     return 0;
 }
 
@@ -236,13 +261,15 @@ static int load_begin_counting(struct load *load, struct error *error)
     return code ? error_set_errno(error, code, "cannot write") : 0;
 }
 
-int tools_load(struct bulk *bulk, FILE *in, uint64_t *ret_revision, struct error *error)
+int tools_load(struct bulk *bulk, FILE *in, uint64_t *ret_revision, uint64_t *ret_expiring,
+               struct error *error)
 {
     struct load load = {.in = {.file = in}, .bulk = bulk};
     int code = load_lines(&load, error);
     if (!code && load.has_origins)
         code = load_begin_counting(&load, error);
     *ret_revision = load.end.revision;
+    *ret_expiring = load.expiring;
     buffer_free(&load.text);
     return code;
 }

@@ -30,9 +30,12 @@ long tools_check_records(const char *path, verify_report_fn *report, void *conte
  * TOOLS_FAILED: a page is damaged, or `out` cannot be written. Otherwise errors as in pager_open. */
 int tools_dump(const char *path, FILE *out, struct error *error);
 /* Adds the records in the output of tools_dump to `bulk`. *ret_revision is that of the last line.
+ * A dump does not contain the leases themselves, so keys that expire are left out, and counted in
+ * *ret_expiring.
  * TOOLS_FAILED: a line is invalid or out of order, the last line is missing, or its count is wrong.
  * Otherwise errors as in bulk.h. */
-int tools_load(struct bulk *bulk, FILE *in, uint64_t *ret_revision, struct error *error);
+int tools_load(struct bulk *bulk, FILE *in, uint64_t *ret_revision, uint64_t *ret_expiring,
+               struct error *error);
 /* Prints the number of keys, pages and so on, one per line. Reads every page of the tree. Returns
  * TOOLS_FAILED or the errors of pager_open. */
 int tools_stat(const char *path, FILE *out, struct error *error);

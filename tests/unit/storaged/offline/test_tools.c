@@ -93,6 +93,76 @@ START_TEST(test_tools_load_restores_the_same_store)
 }
 END_TEST
 
+/* Creates 3,000 keys, of which every other one expires after 1.5 s. */
+static void create_keys_with_ttl(void)
+{
+    struct store *store = open_store();
+    for (unsigned i = 0; i < 3000; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "%04u", i);
+        (void)apply(store, &(struct command){.operation = COMMAND_PUT,
+                                             .key = (const uint8_t *)key,
+                                             .key_bytes = 4,
+                                             .lease.ttl_ms = i % 2 ? 0 : 1500});
+    }
+    checkpoint(store);
+    store_close(store);
+}
+
+static unsigned count_in(const char *text, const char *part)
+{
+    unsigned count = 0;
+    for (; (text = strstr(text, part)); text++)
+        count++;
+    return count;
+}
+
+START_TEST(test_tools_dump_has_leases_whose_keys_load_leaves_out)
+{
+    struct error error = {""};
+    enter_folder();
+    create_keys_with_ttl();
+    char *text = dump_text(TREE_FILE);
+    ck_assert_uint_eq(count_in(text, ",\"lease\":"), 1500);
+    ck_assert_uint_eq(count_in(text, ",\"ttl\":2}\n"), 1500);
+    ck_assert_msg(load_text(OTHER_FILE, text, &error) == 0, "%s", error.text);
+    char *again = dump_text(OTHER_FILE);
+    ck_assert_uint_eq(count_in(again, "{\"key\":"), 1500);
+    ck_assert_ptr_null(strstr(again, "\"0000\""));
+    free(text);
+    free(again);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_tools_dump_saves_all_keys_if_leases_are_damaged)
+{
+    size_t bytes;
+    unsigned noticed = 0;
+    enter_folder();
+    create_keys_with_ttl();
+    free(read_file(&bytes));
+    for (uint64_t page = 2; page < bytes / PAGE_BYTES; page++) {
+        char *text = nullptr;
+        size_t length;
+        struct error error = {""};
+        FILE *out = open_memstream(&text, &length);
+        flip_bit(nullptr, page);
+        int code = tools_dump(TREE_FILE, out, &error);
+        flip_bit(nullptr, page);
+        fclose(out);
+        bool lacks_leases = strstr(error.text, "all keys were written");
+        /* With a damaged root, the file opens as of its previous checkpoint, which is empty. */
+        ck_assert(code || count_in(text, "\"ttl\":") * 2 == count_in(text, "{\"key\":"));
+        ck_assert(!lacks_leases || count_in(text, "{\"key\":") == 3000);
+        noticed += lacks_leases;
+        free(text);
+    }
+    ck_assert_uint_gt(noticed, 10);
+    leave_folder();
+}
+END_TEST
+
 START_TEST(test_tools_load_without_lines_is_an_empty_store)
 {
     struct error error = {""};
@@ -212,6 +282,8 @@ START_TEST(test_tools_stat_counts)
 END_TEST
 
 UNIT_MAIN("tools", test_tools_dump_looks_like_a_scan, test_tools_load_restores_the_same_store,
+          test_tools_dump_has_leases_whose_keys_load_leaves_out,
+          test_tools_dump_saves_all_keys_if_leases_are_damaged,
           test_tools_load_without_lines_is_an_empty_store,
           test_tools_load_refuses_invalid_lines_and_leaves_no_file,
           test_tools_load_accepts_any_line_ends_and_a_byte_order_mark,
