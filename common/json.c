@@ -9,9 +9,14 @@
 
 #define DEPTH_MAX 16u
 
+static bool is_space(uint8_t byte)
+{
+    return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
+}
+
 uint8_t json_peek(struct json_reader *reader)
 {
-    while (reader->at < reader->end && *reader->at && strchr(" \t\r\n", *reader->at))
+    while (reader->at < reader->end && is_space(*reader->at))
         reader->at++;
     return reader->at < reader->end ? *reader->at : 0;
 }

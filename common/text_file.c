@@ -24,15 +24,6 @@ int text_file_load(int fd, char *text, size_t text_bytes, size_t *ret_length, st
     return 0;
 }
 
-int text_file_peek(struct text_file *file)
-{
-    if (file->at == file->end) {
-        file->at = 0;
-        file->end = fread(file->bytes, 1, sizeof(file->bytes), file->file);
-    }
-    return file->at < file->end ? file->bytes[file->at] : EOF;
-}
-
 /* Lines end with LF, CR LF, or only CR. */
 int text_file_take(struct text_file *file)
 {
@@ -43,6 +34,16 @@ int text_file_take(struct text_file *file)
     file->last = byte;
     file->at++;
     return byte;
+}
+
+void text_file_take_run(struct text_file *file, size_t length, struct buffer *into)
+{
+    if (!length)
+        return;
+    memcpy(buffer_extend(into, length), file->bytes + file->at, length);
+    (void)text_file_take(file);
+    file->at += length - 1;
+    file->last = file->bytes[file->at - 1];
 }
 
 int text_file_begin(struct text_file *file, struct error *error)
@@ -73,4 +74,22 @@ void text_file_take_line(struct text_file *file, size_t bytes_max, struct buffer
         size_t length = file->at - begin, space = bytes_max - into->length;
         buffer_append(into, file->bytes + begin, length < space ? length : space);
     }
+}
+
+static ssize_t read_rest(void *context, char *into, size_t bytes_max)
+{
+    struct text_file *file = context;
+    struct bytes ahead = text_file_ahead(file);
+    size_t length = ahead.length < bytes_max ? ahead.length : bytes_max;
+    memcpy(into, ahead.bytes, length);
+    file->at += length;
+    return ferror(file->file) ? -1 : (ssize_t)length;
+}
+
+FILE *text_file_open_rest(struct text_file *file)
+{
+    FILE *rest = fopencookie(file, "r", (cookie_io_functions_t){.read = read_rest});
+    if (!rest)
+        memory_fail(0);
+    return rest;
 }
