@@ -26,6 +26,12 @@ struct bytes {
 /* The order of keys: negative, 0 or positive. */
 int bytes_compare(struct bytes a, struct bytes b);
 
+static inline bool bytes_begin_with(struct bytes bytes, struct bytes prefix)
+{
+    return bytes.length >= prefix.length &&
+           (!prefix.length || !memcmp(bytes.bytes, prefix.bytes, prefix.length));
+}
+
 static inline struct bytes bytes_of_text(const char *text)
 {
     return (struct bytes){(const uint8_t *)text, strlen(text)};

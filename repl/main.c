@@ -37,7 +37,8 @@ static int show_help(void)
         "  help options         \tall options, including those for mTLS\n"
         "\nOperands on the command line are used unchanged unless -e is given.\n"
         "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
-        "5 unavailable or outcome unknown. A script returns the code of its last command that "
+        "5 unavailable or outcome unknown, 6 changes found with --exit-code. A script returns the "
+        "code of its last command that "
         "failed.\n");
     bool is_written = display_write(help_wrap(&text));
     buffer_free(&text);

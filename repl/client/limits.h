@@ -116,12 +116,10 @@
 #define REPL_PAGE_KEYS 1000u
 /* The same with --at, because the server reads the history again for each answer. */
 #define REPL_PAGE_KEYS_AT 16000u
+/* A request costs about as much as listing so many keys. So if only some keys are sought, a page has at most so
+ * many for each key that was sought in the last page. */
+#define REPL_SEEK_KEYS 256u
 
-/* import: keys and bytes that one request writes together. Larger values are sent alone. */
-#define REPL_IMPORT_KEYS 500u
-#define REPL_IMPORT_BYTES (1u << 20)
-/* import --if-absent asks whether all keys of a group exist. For fewer, that saves too few requests. */
-#define REPL_IMPORT_SKIPPED_KEYS_MIN 16u
 /* import: a configuration file is checked before the first write, so it is held in memory. A larger
  * file is refused, and so is one whose keys and values are larger, for example because of YAML's
  * aliases. Each name counts with REPL_PLAN_KEY_BYTES besides its key and value. */
@@ -133,16 +131,18 @@
  * More levels are refused at once, because libyaml's time for each token grows with the depth. */
 constexpr unsigned REPL_IMPORT_DEPTH_MAX = LIMIT_KEY_BYTES_CAP / 2;
 
-/* revert --prefix, push, copy, move: keys and bytes of one transaction, the most that a server accepts.
- * Further keys are written by further transactions, and larger values alone. */
+/* A plan: keys and bytes of one transaction, the most that a server accepts. Further keys are written
+ * by further transactions, and larger values alone. */
 #define REPL_BATCH_KEYS LIMIT_TXN_OPERATIONS_MAX
 #define REPL_BATCH_BYTES (LIMIT_VALUE_BYTES_CAP - (64u << 10))
-/* push, copy, move: everything is checked before the first write, so it is held in memory. More is
- * refused. Each key or file counts with REPL_PLAN_KEY_BYTES besides its name and content. */
-#define REPL_PLAN_BYTES_MAX (256u << 20)
+/* A plan shows so many lines of each kind to a person, and so many errors. Further ones are counted. */
+#define REPL_PLAN_LINES 100u
+/* import without --delete counts so many stored keys that its file lacks. It does not read further ones. */
+#define REPL_EXTRA_KEYS_MAX 1000u
+/* push: links can repeat a folder without end, so more is refused. Each file counts with REPL_PLAN_KEY_BYTES
+ * besides its name and content. */
+#define REPL_PUSH_BYTES_MAX (256u << 20)
 #define REPL_PLAN_KEY_BYTES 128u
-/* push: the program diff runs for so many files. Further ones are only named. */
-#define REPL_PUSH_DIFFS_MAX 100u
 
 /* Up to so many bytes of keys and values are sorted in memory. More go to a temporary file. */
 #define REPL_SORT_BYTES (4u << 20)

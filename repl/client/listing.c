@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 static uint64_t page_keys_max(const struct listing *listing)
 {
@@ -31,10 +32,23 @@ static void append_query(const struct listing *listing, struct buffer *into)
     buffer_append(into, "", 1);
 }
 
+static void note_first_revision(struct listing *listing)
+{
+    const struct buffer *page = &listing->page;
+    const uint8_t *newline = page->length ? memrchr(page->bytes, '\n', page->length - 1) : nullptr;
+    size_t begin = newline ? (size_t)(newline + 1 - page->bytes) : 0;
+    struct buffer line = {};
+    struct record end;
+    buffer_append(&line, page->bytes + begin, page->length - begin);
+    if (record_parse((char *)line.bytes, line.length, &end))
+        listing->first_revision = end.revision;
+    buffer_free(&line);
+}
+
 /* If the values of a page are too large for one answer, requests a smaller page. */
 static int request_page(struct listing *listing)
 {
-    const struct buffer *body = &listing->invocation->session->client.answer.body;
+    const struct exchange_answer *answer = &listing->invocation->session->client.answer;
     struct error error = {""};
     if (!listing->page_keys)
         listing->page_keys = page_keys_max(listing);
@@ -49,12 +63,21 @@ static int request_page(struct listing *listing)
                                          .is_large = listing->page_keys == 1};
         enum client_result result = request_send(listing->invocation, &request, &error);
         bool too_large = result == CLIENT_FAILED && listing->page_keys > 1;
+        bool is_gone = listing->may_leave_moment && listing->at && result == CLIENT_ANSWERED &&
+                       answer->status == 410;
         int exit_code =
-            too_large ? 0 : request_check(listing->invocation, &request, result, &error);
+            too_large || is_gone ? 0 : request_check(listing->invocation, &request, result, &error);
         buffer_free(&query);
+        if (is_gone) {
+            listing->at = nullptr;
+            listing->is_one_moment = false;
+            continue;
+        }
         if (!too_large) {
             listing->page.length = listing->next = 0;
-            buffer_append(&listing->page, body->bytes, body->length);
+            buffer_append(&listing->page, answer->body.bytes, answer->body.length);
+            if (!exit_code && !listing->first_revision && listing->page.length)
+                note_first_revision(listing);
             listing->page_begin = listing->keys;
             listing->is_in_page = true;
             return exit_code;
@@ -68,7 +91,9 @@ static void choose_page_keys(struct listing *listing)
 {
     uint64_t keys = listing->keys - listing->page_begin, max = page_keys_max(listing);
     uint64_t fitting = keys * (REPL_ANSWER_BYTES_MAX / 2) / (listing->page.length + 1) + 1;
-    listing->page_keys = fitting < max ? fitting : max;
+    listing->page_keys =
+        MIN(MIN(fitting, max), listing->seeks ? listing->seeks * REPL_SEEK_KEYS : max);
+    listing->seeks = 0;
 }
 
 static int end_page(struct listing *listing)
@@ -103,11 +128,29 @@ static bool read_line(struct listing *listing)
                            : record->is_end && listing->next == listing->page.length;
 }
 
-int listing_next(struct listing *listing)
+/* Lets the next page begin shortly before the key. */
+static void skip_to(struct listing *listing, struct bytes key)
+{
+    struct buffer before = {};
+    buffer_append(&before, key.bytes, key.length);
+    if (!before.bytes[before.length - 1]--)
+        before.length--;
+    if (bytes_begin_with(buffer_bytes(&before), word_bytes(&listing->prefix)) &&
+        bytes_compare(buffer_bytes(&before), buffer_bytes(&listing->after)) > 0) {
+        listing->after.length = 0;
+        buffer_append(&listing->after, before.bytes, before.length);
+    }
+    buffer_free(&before);
+}
+
+/* `sought` may be nullptr. */
+static int advance(struct listing *listing, const struct bytes *sought)
 {
     int exit_code = EXIT_CODE_OK;
     listing->has_record = false;
     while (!exit_code && !listing->has_record && (listing->is_in_page || !listing->is_last_page)) {
+        if (!listing->is_in_page && sought)
+            skip_to(listing, *sought);
         if (!listing->is_in_page)
             exit_code = request_page(listing);
         else if (!read_line(listing))
@@ -123,12 +166,18 @@ int listing_next(struct listing *listing)
     return exit_code;
 }
 
+int listing_next(struct listing *listing)
+{
+    return advance(listing, nullptr);
+}
+
 int listing_seek(struct listing *listing, struct bytes key, uint64_t *ret_revision)
 {
     const struct record *record = &listing->record;
-    int exit_code = listing->has_record ? EXIT_CODE_OK : listing_next(listing);
+    int exit_code = listing->has_record ? EXIT_CODE_OK : advance(listing, &key);
     while (!exit_code && listing->has_record && bytes_compare(record_key(record), key) < 0)
-        exit_code = listing_next(listing);
+        exit_code = advance(listing, &key);
+    listing->seeks++;
     bool exists = listing->has_record && !bytes_compare(record_key(record), key);
     *ret_revision = exists ? record->revision : 0;
     return exit_code;

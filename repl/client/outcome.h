@@ -10,6 +10,7 @@
 constexpr int EXIT_NOT_FOUND = 3;
 constexpr int EXIT_PRECONDITION = 4;
 constexpr int EXIT_UNAVAILABLE = 5; /* no node can serve the request, or the outcome is unknown */
+constexpr int EXIT_DIFFERENT = 6;   /* --exit-code: a dry run has found changes */
 
 /* How one request to one server ended. */
 enum outcome {

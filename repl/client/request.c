@@ -186,20 +186,15 @@ int request_run(const struct invocation *invocation, struct client_request *requ
     return request_check(invocation, request, result, &error);
 }
 
-int request_transaction(const struct invocation *invocation, struct buffer *json, bool *ret_holds)
+int request_key(const struct invocation *invocation, struct bytes key, const char *at,
+                bool *ret_exists)
 {
-    static const char holds[] = "{\"succeeded\":true";
-    const struct buffer *answer = &invocation->session->client.answer.body;
-    struct client_request request = {.method = "POST",
-                                     .path = "/txn",
-                                     .body = (const char *)json->bytes,
-                                     .body_bytes = json->length,
-                                     .is_write = true};
-    int exit_code = request_run(invocation, &request);
-    buffer_free(json);
-    *ret_holds = !exit_code && answer->length >= strlen(holds) &&
-                 !memcmp(answer->bytes, holds, strlen(holds));
-    return exit_code;
+    struct error error = {""};
+    struct client_request request = {
+        .method = "GET", .path = "/kv?key=", .operand = word_of_bytes(key), .at = at};
+    enum client_result result = request_send(invocation, &request, &error);
+    *ret_exists = result != CLIENT_ANSWERED || invocation->session->client.answer.status != 404;
+    return *ret_exists ? request_check(invocation, &request, result, &error) : EXIT_CODE_OK;
 }
 
 int request_fail_malformed(const struct invocation *invocation)

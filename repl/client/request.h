@@ -23,8 +23,9 @@ const char *request_advise_on_credentials(const struct options *options,
 /* --timeout, or its default. */
 uint64_t request_timeout_ms(const struct options *options);
 
-/* Sends a transaction, the JSON of POST /txn. Frees it. *ret_holds: its conditions held. */
-int request_transaction(const struct invocation *invocation, struct buffer *json, bool *ret_holds);
+/* Reads a key at a moment, or now if `at` is nullptr. If the key exists, the answer is its value. */
+int request_key(const struct invocation *invocation, struct bytes key, const char *at,
+                bool *ret_exists);
 /* Prints that the server's answer cannot be understood. */
 int request_fail_malformed(const struct invocation *invocation);
 

@@ -4,6 +4,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 int session_open(struct session *session, const struct options *options)
@@ -40,19 +41,21 @@ static void print_error(const struct session *session, const char *text)
 int session_fail(const struct session *session, const char *command, int exit_code,
                  const char *format, ...)
 {
-    char text[2 * ERROR_TEXT_BYTES + 8 * LIMIT_KEY_BYTES_CAP]; /* a quoted key fits twice */
-    size_t at = 0;
+    struct buffer text = {};
+    char *message;
     va_list arguments;
-    if (session->line_number)
-        at = (size_t)snprintf(text, sizeof(text), "conure-repl: line %lu: ", session->line_number);
-    else if (!session->stdin_is_commands)
-        at = (size_t)snprintf(text, sizeof(text), "conure-repl: ");
-    if (command)
-        at += (size_t)snprintf(text + at, sizeof(text) - at, "%s: ", command);
     va_start(arguments, format);
-    (void)vsnprintf(text + at, sizeof(text) - at, format, arguments);
+    if (vasprintf(&message, format, arguments) < 0)
+        memory_fail(0);
     va_end(arguments);
+    if (session->line_number)
+        buffer_printf(&text, "conure-repl: line %lu: ", session->line_number);
+    else if (!session->stdin_is_commands)
+        buffer_printf(&text, "conure-repl: ");
+    buffer_printf(&text, "%s%s%s%c", command ? command : "", command ? ": " : "", message, '\0');
     if (!session->is_muted)
-        print_error(session, text);
+        print_error(session, (const char *)text.bytes);
+    buffer_free(&text);
+    free(message);
     return exit_code;
 }

@@ -12,5 +12,7 @@ struct replaced {
 };
 
 int undoable_check(const struct invocation *invocation, struct replaced replaced);
+/* The same estimate without any output. True if the size of the history is not known. */
+bool undoable_fits(const struct invocation *invocation, struct replaced replaced);
 /* For the deletion of all keys below a prefix. */
 int undoable_check_prefix(const struct invocation *invocation, struct word prefix);

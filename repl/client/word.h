@@ -23,6 +23,18 @@ struct word {
     bool is_damaged_json; /* begins like JSON but is not valid, so it has lost its quotes */
 };
 
+/* For a part of a URL, which needs no NUL. */
+static inline struct word word_of_bytes(struct bytes bytes)
+{
+    return (struct word){.bytes = bytes.length ? (const char *)bytes.bytes : "",
+                         .length = bytes.length};
+}
+
+static inline struct bytes word_bytes(const struct word *word)
+{
+    return (struct bytes){(const uint8_t *)word->bytes, word->length};
+}
+
 /* Zero-initialised it is empty. It can be reused for the next line. */
 struct word_list {
     struct buffer text; /* the memory of the words */

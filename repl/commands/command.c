@@ -20,6 +20,7 @@ static int command_exit(const struct invocation *invocation)
 }
 
 #define FORMATS "--json --raw --hex --base64"
+#define PLANS "--dry-run --exit-code --diff --no-diff --keys "
 
 static const struct command table[] = {
     {"put", "KEY VALUE | KEY -x", "store a value (-x reads it from standard input)",
@@ -32,9 +33,9 @@ static const struct command table[] = {
      "--prefix --if-exists --if-revision --dry-run --yes --json", 1, 1, command_delete, true, true},
     {"copy", "FROM TO",
      "copy a key, including its TTL or lease; with --prefix, copy all keys that begin with FROM",
-     "--prefix --overwrite --dry-run --json", 2, 2, command_copy, true, true},
+     "--prefix --overwrite " PLANS "--json", 2, 2, command_copy, true, true},
     {"move", "FROM TO", "rename a key; with --prefix, rename all keys that begin with FROM",
-     "--prefix --overwrite --dry-run --json", 2, 2, command_move, true, true},
+     "--prefix --overwrite " PLANS "--json", 2, 2, command_move, true, true},
     {"scan", "[PREFIX]", "list the keys that begin with PREFIX",
      "--at --stale --limit --keys --delimiter --search --prefix " FORMATS, 0, 1, command_scan,
      true},
@@ -49,12 +50,14 @@ static const struct command table[] = {
      "--at --stale --keys --search --prefix --json", 0, 1, command_export, true,
      .subject = "files"},
     {"import", "[FILE]",
-     "store keys from a JSON, YAML, .env, properties or CSV file, or from an export of "
+     "store keys from a JSON, YAML, .env, properties or CSV file, from a backup, or from an export "
+     "of "
      "ConureDB, etcd or Consul",
-     "--format --encoding --document --only --prefix --dry-run --if-absent --yes --csv --json", 0,
-     1, command_import, false, true},
-    {"push", "DIR PREFIX", "store the files of a folder as keys, and show what has changed",
-     "--delete --exclude --no-diff --dry-run --json", 2, 2, command_push, true, true},
+     "--format --encoding --document --only --prefix --delete --if-absent --assume-ttl " PLANS
+     "--yes --csv --json",
+     0, 1, command_import, false, true},
+    {"push", "DIR PREFIX", "store the files of a folder as keys",
+     "--delete --exclude " PLANS "--yes --json", 2, 2, command_push, true, true},
     {"pull", "PREFIX DIR [-- COMMAND ...]", "write keys as files, and then run a command",
      "--watch --delete --allow-empty --at --check --command-timeout --retries --json", 2,
      REPL_WORDS_MAX, command_pull, true},
@@ -71,8 +74,8 @@ static const struct command table[] = {
     {"revert", "KEY [REVISION]",
      "restore an earlier value of a key; with --prefix, restore all keys under a prefix; with "
      "--glob, --deleted or --author, restore the keys that match one or more patterns",
-     "--at --prefix --glob --deleted --author --dry-run --yes " FORMATS, 1, REPL_WORDS_MAX,
-     command_revert, true, true},
+     "--at --prefix --glob --deleted --author --revisions --assume-ttl " PLANS "--yes " FORMATS, 1,
+     REPL_WORDS_MAX, command_revert, true, true},
     {"erase-history", "REVISION",
      "erase all values that were replaced or deleted up to REVISION, or up to \"now\", on all "
      "members",

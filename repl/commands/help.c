@@ -37,9 +37,11 @@ static const struct meaning {
      "delete the token named \"salvage\" without asking, even if clients then have full "
      "access without a token"},
     {"--yes", "import",
-     "import the file even if its reading is in doubt, or something in it is lost"},
+     "go on after a warning, for example that something in the file cannot be kept"},
     {"--yes", "finish-upgrade", "go on even if all members run an older release than the shell"},
     {"--raw", "scan watch log revert", "print values unchanged, without escaping any bytes"},
+    {"--keys", "copy move import push revert", "list every changed key, even if the plan is long"},
+    {"--delete", "import", "also delete the keys under --prefix or --only that the file lacks"},
     {"--delete", "push", "also delete the keys under PREFIX for which DIR contains no file"},
     {"--delete", "pull", "also delete the files in DIR for which no key exists"},
     {"--exclude", "env", "leave out the keys whose path below PREFIX matches a pattern"},

@@ -21,8 +21,9 @@ struct walk {
     struct buffer path; /* of the current entry: the folder as it was given, a slash, the rest */
     size_t path_begin;  /* of the rest */
     struct buffer key, content;
-    size_t bytes; /* counts towards REPL_PLAN_BYTES_MAX */
-    struct buffer *files;
+    size_t bytes; /* counts towards REPL_PUSH_BYTES_MAX */
+    struct buffer *keys;
+    int exit_code; /* of the plan */
 };
 
 /* A folder that is being read. */
@@ -109,10 +110,12 @@ static const char *read_file(struct walk *walk)
     (void)close(fd);
     if (why)
         return why;
-    struct bytes value = buffer_bytes(content);
-    struct change file = change_new(buffer_bytes(&walk->key), &value, 0);
-    buffer_append(walk->files, &file, sizeof(file));
-    walk->bytes += value.length;
+    struct buffer key = {};
+    buffer_append(&key, walk->key.bytes, walk->key.length);
+    buffer_append(walk->keys, &key, sizeof(key));
+    walk->exit_code = plan_want(
+        walk->plan, &(struct change){.key = buffer_bytes(&key), .value = buffer_bytes(content)});
+    walk->bytes += content->length;
     return NULL;
 }
 
@@ -172,7 +175,7 @@ static const char *read_folder(struct walk *walk, const struct ancestor *folder)
     struct stat before, after;
     bool is_volume = find_volume(entries, &before);
     const char *why = NULL;
-    while (walk->bytes <= REPL_PLAN_BYTES_MAX) {
+    while (!walk->exit_code && walk->bytes <= REPL_PUSH_BYTES_MAX) {
         errno = 0;
         const struct dirent *entry = readdir(entries);
         if (!entry) {
@@ -189,19 +192,18 @@ static const char *read_folder(struct walk *walk, const struct ancestor *folder)
     return why;
 }
 
-static int compare_files(const void *a, const void *b)
+static int compare_keys(const void *a, const void *b)
 {
-    const struct change *first = a, *second = b;
-    return bytes_compare(buffer_bytes(&first->key), buffer_bytes(&second->key));
+    return bytes_compare(buffer_bytes(a), buffer_bytes(b));
 }
 
-_Static_assert(REPL_PLAN_BYTES_MAX >> 20 == 256 && LIMIT_VALUE_BYTES_CAP >> 20 == 16,
+_Static_assert(REPL_PUSH_BYTES_MAX >> 20 == 256 && LIMIT_VALUE_BYTES_CAP >> 20 == 16,
                "the refusals name these limits");
 
 void push_files_read(struct plan *plan, const char *folder, struct bytes prefix,
-                     struct buffer *into)
+                     struct buffer *keys)
 {
-    struct walk walk = {.plan = plan, .prefix = prefix, .files = into};
+    struct walk walk = {.plan = plan, .prefix = prefix, .keys = keys};
     struct ancestor top = {0};
     struct bytes name = {(const uint8_t *)folder, strlen(folder)};
     folder_path_append_prefix(name, &walk.path);
@@ -209,13 +211,15 @@ void push_files_read(struct plan *plan, const char *folder, struct bytes prefix,
     walk.root = realpath(folder, NULL);
     const char *why =
         !walk.root || stat(walk.root, &top.status) ? strerror(errno) : read_folder(&walk, &top);
-    if (!why && walk.bytes > REPL_PLAN_BYTES_MAX)
+    if (!why && walk.bytes > REPL_PUSH_BYTES_MAX)
         why = "the folder is larger than 256 MiB: push its parts one by one";
     if (why)
         plan_report(plan, EXIT_CODE_FAILURE, name, why);
-    if (into->length)
-        qsort(into->bytes, into->length / sizeof(struct change), sizeof(struct change),
-              compare_files);
+    if (walk.exit_code)
+        plan->refusal = walk.exit_code;
+    if (keys->length)
+        qsort(keys->bytes, keys->length / sizeof(struct buffer), sizeof(struct buffer),
+              compare_keys);
     free(walk.root);
     buffer_free(&walk.path);
     buffer_free(&walk.key);

@@ -6,12 +6,12 @@
  * another file of this machine. */
 #pragma once
 
-#include "repl/commands/keys/plan.h"
+#include "repl/commands/plan/plan.h"
 
-/* Appends a struct change for each file, in the order of the keys, which the caller frees. Refusals
- * are reported to the plan. `prefix` has its final slash. */
+/* Makes each file a wanted key of the plan, and reports refusals to it. `prefix` has its final slash. Appends a
+ * struct buffer with each key to `keys`, in their order, which the caller frees. */
 void push_files_read(struct plan *plan, const char *folder, struct bytes prefix,
-                     struct buffer *into);
+                     struct buffer *keys);
 
 /* Whether push leaves the key with this path alone, whether or not it has a file: --exclude matches the
  * path or one of its folders, or one of these belongs to a file system. */

@@ -1,101 +1,80 @@
-/* Runs the program diff, which every Debian system has: it finds small differences in long texts,
- * and other programs can read its output. All files exist only in memory. */
-#include "repl/commands/history/diff.h"
+/* diff KEY [OLDER [NEWER]]. By default, the newer version is the current one, and the older version is the one
+ * before the last change, which may have deleted the key. */
+#include "repl/commands/functions.h"
 
-#include "common/file.h"
+#include "common/json_bytes.h"
+#include "repl/client/diff.h"
+#include "repl/client/request.h"
+#include "repl/commands/history/log.h"
 
-#include <errno.h>
-#include <spawn.h>
-#include <stdbool.h>
+#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <stdlib.h>
 
-static bool ends_line(const struct buffer *text)
-{
-    return text->length && text->bytes[text->length - 1] == '\n';
-}
+struct version {
+    struct buffer value;
+    uint64_t revision; /* 0: the key did not exist */
+    char note[48];
+};
 
-static int write_text(int fd, const struct buffer *text, bool adds_newline)
+/* Reads the key at this moment, or now if it is nullptr. The key need not exist. */
+static int fetch(const struct invocation *invocation, const char *at, struct version *into)
 {
-    int code = file_write_at("diff.write", fd, text->bytes, text->length, 0);
-    if (!code && adds_newline && text->length)
-        code = file_write_at("diff.write", fd, "\n", 1, text->length);
-    return code;
-}
-
-static int read_output(int fd, struct buffer *into)
-{
-    uint64_t bytes;
-    int code = file_size(fd, &bytes);
-    if (!code)
-        code = file_read_at("diff.read", fd, buffer_reserve(into, bytes), bytes, 0);
-    if (!code)
-        into->length += bytes;
-    return code;
-}
-
-/* Waits until the program ends. Its exit code is 0 or 1 if it has compared the files. */
-static int run(char *const words[], int output)
-{
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
-    int status;
-    int code = posix_spawn_file_actions_init(&actions);
-    if (code)
-        return -code;
-    code = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    if (!code)
-        code = posix_spawnp(&pid, words[0], &actions, NULL, words, environ);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    if (code)
-        return -code;
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return -errno;
-    return WIFEXITED(status) && WEXITSTATUS(status) <= 1 ? 0 : -EIO;
-}
-
-/* The files 0 and 1 contain the texts, and the last one receives the output. */
-static int compare(const struct diff_side sides[2], const int files[3], struct buffer *into)
-{
-    char paths[2][32];
-    char *const words[] = {"diff",
-                           "-u",
-                           "--text",
-                           "--label",
-                           (char *)sides[0].label.bytes,
-                           "--label",
-                           (char *)sides[1].label.bytes,
-                           paths[0],
-                           paths[1],
-                           NULL};
-    /* Otherwise diff would say that neither has a newline at the end. */
-    bool adds_newline = !ends_line(&sides[0].text) && !ends_line(&sides[1].text);
-    int code = 0;
-    for (unsigned i = 0; i < 2 && !code; i++) {
-        snprintf(paths[i], sizeof(paths[i]), "/dev/fd/%d", files[i]);
-        code = write_text(files[i], &sides[i].text, adds_newline);
+    const struct buffer *body = &invocation->session->client.answer.body;
+    bool exists;
+    int exit_code = request_key(invocation, word_bytes(&invocation->words[1]), at, &exists);
+    if (exists) {
+        buffer_append(&into->value, body->bytes, body->length);
+        into->revision = strtoull(answer_revision(invocation), nullptr, 10);
     }
-    if (!code)
-        code = run(words, files[2]);
-    return code ? code : read_output(files[2], into);
+    (void)snprintf(into->note, sizeof(into->note),
+                   exists ? " at revision %" PRIu64 : " does not exist", into->revision);
+    return exit_code;
 }
 
-int diff_append(const struct diff_side sides[2], struct buffer *into, struct error *error)
+static int fetch_both(const struct invocation *invocation, struct version *older,
+                      struct version *newer)
 {
-    int files[3], code = 0;
-    for (unsigned i = 0; i < 3; i++) {
-        files[i] = memfd_create("conure-repl", 0); /* without MFD_CLOEXEC, for the program */
-        if (files[i] < 0)
-            code = -errno;
+    const struct word *words = invocation->words;
+    const char *at = invocation->words_count > 2 ? words[2].bytes : invocation->options->at;
+    char before[24];
+    int exit_code =
+        fetch(invocation, invocation->words_count > 3 ? words[3].bytes : nullptr, newer);
+    uint64_t changed = newer->revision;
+    if (!exit_code && !at && !changed)
+        exit_code = log_find_newest(invocation, &changed);
+    (void)snprintf(before, sizeof(before), "%" PRIu64, changed - 1);
+    return exit_code ? exit_code : fetch(invocation, at ? at : before, older);
+}
+
+static int print_difference(const struct invocation *invocation, const struct version *older,
+                            const struct version *newer)
+{
+    struct diff_side sides[] = {{older->note, buffer_bytes(&older->value)},
+                                {newer->note, buffer_bytes(&newer->value)}};
+    struct buffer difference = {}, text = {};
+    struct error error = {""};
+    if (diff_append(&invocation->session->display, word_bytes(&invocation->words[1]), sides,
+                    &difference, &error)) {
+        buffer_free(&difference);
+        return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
     }
-    if (!code)
-        code = compare(sides, files, into);
-    for (unsigned i = 0; i < 3; i++)
-        if (files[i] >= 0)
-            file_close(files[i]);
-    return code ? error_set_errno(error, code, "cannot run the program diff") : 0;
+    if (!invocation->options->json)
+        return print_result(invocation, &difference);
+    buffer_printf(&text, "{");
+    json_append_bytes(&text, "diff", difference.bytes, difference.length);
+    buffer_printf(&text, "}\n");
+    buffer_free(&difference);
+    return print_result(invocation, &text);
+}
+
+int command_diff(const struct invocation *invocation)
+{
+    struct version older = {}, newer = {};
+    int exit_code = fetch_both(invocation, &older, &newer);
+    if (!exit_code)
+        exit_code = print_difference(invocation, &older, &newer);
+    buffer_free(&older.value);
+    buffer_free(&newer.value);
+    return exit_code;
 }

@@ -1,208 +1,91 @@
+/* revert finds what to do in the history (undo.h), and makes that a plan. */
 #include "repl/commands/functions.h"
 
-#include "common/config/moment.h"
-#include "common/json_bytes.h"
-#include "repl/client/question.h"
 #include "repl/client/request.h"
-#include "repl/client/undoable.h"
-#include "repl/commands/history/diff.h"
 #include "repl/commands/history/log.h"
-#include "repl/commands/history/undo.h"
+#include "repl/commands/history/undo_expiry.h"
 #include "repl/commands/history/undo_notes.h"
+#include "repl/commands/plan/apply.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-struct version {
-    struct buffer value;
-    char revision[32]; /* "" if the key did not exist */
+static const struct skip {
+    const char *reason;
+    bool names_author;
+    bool is_conflict; /* the key needs a decision, so the exit code is not 0 */
+} skips[] = {
+    [UNDO_EXPIRED] = {"it has expired"},
+    [UNDO_LEASE_ENDED] = {"its lease has ended"},
+    [UNDO_TTL_LOST] = {"it had a TTL", .is_conflict = true},
+    [UNDO_LEASE_FORBIDDEN] = {"the token may not use its lease", .is_conflict = true},
+    [UNDO_ETCD_LOCK] = {"it belongs to a lock or an election of an etcd client"},
+    [UNDO_NOT_DELETED] = {"not deleted, but changed by ", .names_author = true},
+    [UNDO_CREATED_LATER] = {"created after the moment, and deleted by ", .names_author = true},
+    [UNDO_OVERTAKEN] = {"changed later by ", .names_author = true, .is_conflict = true},
 };
 
-/* The operands are KEY [OLDER [NEWER]]. By default, `newer` is the current version, and `older` the
- * one before the last change, which may have deleted the key. */
-struct versions {
-    struct version older, newer;
-    const char *at; /* the moment of `older`; NULL: it is `before` */
-    char before[32];
-};
+/* ---- likely mistakes ---- */
 
-static void versions_free(struct versions *versions)
+/* A wrong pattern, author or moment would otherwise restore a part, and report success. */
+static int check_patterns(const struct undo *undo)
 {
-    buffer_free(&versions->older.value);
-    buffer_free(&versions->newer.value);
-}
-
-/* ---- reading ---- */
-
-/* Reads the key at this moment, or now if it is NULL. The key need not exist. */
-static int fetch(const struct invocation *invocation, const char *at, struct version *into)
-{
-    const struct exchange_answer *answer = &invocation->session->client.answer;
-    struct error error = {""};
-    struct client_request request = {
-        .method = "GET", .path = "/kv?key=", .operand = invocation->words[1], .at = at};
-    enum client_result result = request_send(invocation, &request, &error);
-    bool is_missing = result == CLIENT_ANSWERED && answer->status == 404;
-    int exit_code = is_missing ? 0 : request_check(invocation, &request, result, &error);
-    if (exit_code || is_missing)
-        return exit_code;
-    buffer_append(&into->value, answer->body.bytes, answer->body.length);
-    snprintf(into->revision, sizeof(into->revision), "%s", answer_revision(invocation));
-    return EXIT_CODE_OK;
-}
-
-static int versions_fetch(const struct invocation *invocation, struct versions *versions)
-{
-    const struct word *words = invocation->words;
-    versions->at = invocation->words_count > 2 ? words[2].bytes : invocation->options->at;
-    int exit_code =
-        fetch(invocation, invocation->words_count > 3 ? words[3].bytes : NULL, &versions->newer);
-    if (exit_code)
-        return exit_code;
-    if (versions->at)
-        return fetch(invocation, versions->at, &versions->older);
-    uint64_t changed = strtoull(versions->newer.revision, NULL, 10);
-    if (!changed && (exit_code = log_find_newest(invocation, &changed)))
-        return exit_code;
-    snprintf(versions->before, sizeof(versions->before), "%" PRIu64, changed - 1);
-    return fetch(invocation, versions->before, &versions->older);
-}
-
-/* ---- comparing ---- */
-
-static struct diff_side side_of(const struct invocation *invocation, const struct version *version)
-{
-    const struct word *key = &invocation->words[1];
-    const char *bytes = (const char *)version->value.bytes;
-    struct diff_side side = {0};
-    display_append_escaped(key->bytes, key->length, false, &side.label);
-    buffer_printf(&side.label, version->revision[0] ? " at revision %s" : " does not exist%s",
-                  version->revision);
-    buffer_append(&side.label, "", 1);
-    if (invocation->session->display.out_is_terminal)
-        display_append_escaped(bytes, version->value.length, true, &side.text);
-    else
-        buffer_append(&side.text, bytes, version->value.length);
-    return side;
-}
-
-/* Prints what changes from one version to the other. */
-static int print_difference(const struct invocation *invocation, const struct version *from,
-                            const struct version *to)
-{
-    struct diff_side sides[] = {side_of(invocation, from), side_of(invocation, to)};
-    struct buffer difference = {0}, text = {0};
-    struct error error = {""};
-    int code = diff_append(sides, &difference, &error);
-    for (unsigned i = 0; i < 2; i++) {
-        buffer_free(&sides[i].label);
-        buffer_free(&sides[i].text);
+    const struct options *options = undo->invocation->options;
+    int exit_code = EXIT_CODE_OK;
+    for (unsigned p = 0; p < undo->patterns_count; p++) {
+        const struct pattern *pattern = &undo->patterns[p];
+        bool has_key = false;
+        for (size_t i = 0; !has_key && i < undo->count; i++) {
+            const struct undo_key *key = undo->keys[i];
+            has_key = key->was_selected && !(options->deleted && key->is_delete) &&
+                      pattern_matches(pattern, buffer_bytes(&key->key));
+        }
+        if (!has_key)
+            exit_code =
+                FAIL(undo->invocation, EXIT_NOT_FOUND,
+                     "\"%.200s\" matches no key that %s revision %" PRIu64
+                     "%s%s%.100s; nothing was changed",
+                     pattern->text.bytes, options->deleted ? "existed at" : "was changed after",
+                     undo->revision, options->deleted ? " and was deleted" : "",
+                     options->author ? " by " : "", options->author ? options->author : "");
+        if (!has_key)
+            (void)FAIL(undo->invocation, exit_code,
+                       "%s\"log --prefix\" shows the keys, revisions and authors%s%s",
+                       pattern->is_prefix ? "" : "a pattern for many keys ends with / or *; ",
+                       pattern_advise_on_author(options->author),
+                       options->deleted ? "; --at must name a moment before the first deletion, "
+                                          "not the revision of the deletion itself"
+                                        : "");
     }
-    if (code) {
-        buffer_free(&difference);
-        return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
-    }
-    if (!invocation->options->json)
-        return print_result(invocation, &difference);
-    buffer_printf(&text, "{");
-    json_append_bytes(&text, "diff", difference.bytes, difference.length);
-    buffer_printf(&text, "}\n");
-    buffer_free(&difference);
-    return print_result(invocation, &text);
-}
-
-int command_diff(const struct invocation *invocation)
-{
-    struct versions versions = {0};
-    int exit_code = versions_fetch(invocation, &versions);
-    if (!exit_code)
-        exit_code = print_difference(invocation, &versions.older, &versions.newer);
-    versions_free(&versions);
     return exit_code;
 }
 
-/* ---- restoring ---- */
-
-static bool is_same(const struct version *a, const struct version *b)
+static int check_selection(const struct undo *undo)
 {
-    return !a->revision[0] == !b->revision[0] && a->value.length == b->value.length &&
-           (!a->value.length || !memcmp(a->value.bytes, b->value.bytes, a->value.length));
-}
-
-/* Fails if the current version is not `current` any more. */
-static int restore(const struct invocation *invocation, const struct version *version,
-                   const struct version *current)
-{
-    char condition[64] = "If-None-Match: *";
-    if (current->revision[0])
-        snprintf(condition, sizeof(condition), "If-Match: \"%s\"", current->revision);
-    struct client_request request = {.method = "DELETE",
-                                     .path = "/kv?key=",
-                                     .operand = invocation->words[1],
-                                     .condition = condition,
-                                     .is_write = true};
-    if (version->revision[0]) {
-        request.method = "PUT";
-        request.body = version->value.length ? (const char *)version->value.bytes : "";
-        request.body_bytes = version->value.length;
-    }
-    int exit_code = request_run(invocation, &request);
-    return exit_code ? exit_code : print_ok(invocation);
-}
-
-/* The plan knows the leases of the key. Without it, the revert needs consent. Without the program diff,
- * the command does not show what it changes. */
-static int show_and_restore(const struct invocation *invocation, const struct versions *versions,
-                            const struct undo_plan *plan)
-{
-    struct replaced replaced = {1, invocation->words[1].length + versions->newer.value.length};
-    bool gained_expiry =
-        plan && plan->count && plan->keys[0]->verdict == UNDO_WRITE && versions->older.revision[0];
-    bool writes = !is_same(&versions->older, &versions->newer) || gained_expiry;
-    bool may_lose_expiry = writes && versions->older.revision[0];
-    if (writes && (!invocation->options->json || invocation->options->dry_run))
-        (void)print_difference(invocation, &versions->newer, &versions->older);
-    if (may_lose_expiry && !plan)
-        WARN(invocation, "cannot read the key's changes; if it has a lease or TTL, it loses that");
-    else if (may_lose_expiry)
-        may_lose_expiry = undo_note_keys(plan);
-    if (plan && versions->at)
-        undo_note_moment(plan, versions->at);
-    if (!writes)
-        return FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
-    int exit_code = may_lose_expiry ? question_ask(invocation) : EXIT_CODE_OK;
-    if (!exit_code && versions->newer.revision[0])
-        exit_code = undoable_check(invocation, replaced);
-    if (exit_code || invocation->options->dry_run)
-        return exit_code;
-    return restore(invocation, &versions->older, &versions->newer);
-}
-
-static int revert_key(const struct invocation *invocation, const struct versions *versions)
-{
-    struct undo_plan plan = {.invocation = invocation,
-                             .patterns = {{.text = invocation->words[1]}},
-                             .patterns_count = 1};
-    invocation->session->is_muted = true;
-    bool has_plan = !undo_plan_make(&plan, versions->at ? versions->at : versions->before);
-    invocation->session->is_muted = false;
-    int exit_code = show_and_restore(invocation, versions, has_plan ? &plan : nullptr);
-    undo_plan_free(&plan);
-    return exit_code;
-}
-
-/* Without patterns, a second operand is the moment. */
-static int revert_many(const struct invocation *invocation)
-{
-    unsigned count = options_have_patterns(invocation->options) ? invocation->words_count - 1 : 1;
-    const char *at =
-        invocation->words_count > count + 1 ? invocation->words[2].bytes : invocation->options->at;
-    if (!at)
-        return FAIL(invocation, EXIT_CODE_USAGE,
-                    "name the moment with --at, for example --at 10m or --at '2026-12-01 14:00'");
-    return undo_run(invocation, count, at);
+    const struct invocation *invocation = undo->invocation;
+    const struct options *options = invocation->options;
+    const struct word *operand = &invocation->words[1];
+    bool exists = true;
+    if (options_have_patterns(options))
+        return check_patterns(undo);
+    if (undo->count)
+        return EXIT_CODE_OK;
+    if (options->revisions)
+        return FAIL(invocation, EXIT_NOT_FOUND,
+                    "these revisions have changed none of these keys; nothing was changed");
+    if (options->prefix && strchr(operand->bytes, '*'))
+        return FAIL(invocation, EXIT_NOT_FOUND,
+                    "no key with this prefix was changed; * is a wildcard only with --deleted, "
+                    "--author or --glob");
+    int exit_code = !options->prefix && pattern_is_likely(operand)
+                        ? request_key(invocation, word_bytes(operand), nullptr, &exists)
+                        : EXIT_CODE_OK;
+    return exists ? exit_code
+                  : FAIL(invocation, EXIT_NOT_FOUND,
+                         "no such key, then or now: for many keys, add --deleted, --author, --glob "
+                         "or --prefix");
 }
 
 /* The operands may be meant as patterns. */
@@ -221,23 +104,122 @@ static int check_literal_operands(const struct invocation *invocation)
     return EXIT_CODE_OK;
 }
 
+/* ---- the plan ---- */
+
+/* A key that would have expired anyway is no conflict, unless it now has a wrong value. */
+static int skip_key(struct plan *plan, const struct undo_key *key)
+{
+    const struct skip *skip = &skips[key->verdict];
+    struct buffer reason = {};
+    plan->has_conflict |= skip->is_conflict || (key->verdict == UNDO_LEASE_ENDED && key->exists) ||
+                          (key->verdict == UNDO_EXPIRED && !key->lease);
+    buffer_printf(&reason, "%s%s%s%c", skip->reason, skip->names_author ? key->author : "",
+                  undo_lacks_ttl(key) ? "; --assume-ttl restores it with a new TTL" : "", '\0');
+    int exit_code = EXIT_CODE_OK;
+    if (plan->style == PLAN_REVERT_KEY)
+        plan_report(plan, EXIT_PRECONDITION, buffer_bytes(&key->key), (const char *)reason.bytes);
+    else
+        exit_code = plan_skip(plan, buffer_bytes(&key->key), (const char *)reason.bytes);
+    buffer_free(&reason);
+    return exit_code;
+}
+
+static int add_key(struct plan *plan, const struct undo_key *key)
+{
+    struct change change = {.key = buffer_bytes(&key->key),
+                            .value = buffer_bytes(&key->value),
+                            .kind = key->is_delete ? CHANGE_DELETE : CHANGE_PUT,
+                            .revision = key->exists ? key->revision : 0,
+                            .lease = key->lease,
+                            .ttl_ms = key->ttl_ms};
+    if (key->verdict == UNDO_WRITE)
+        return plan_add(plan, &change, key->value_bytes, false);
+    return skips[key->verdict].reason ? skip_key(plan, key) : EXIT_CODE_OK;
+}
+
+static int restore(const struct undo *undo, bool is_key)
+{
+    struct plan plan = {.invocation = undo->invocation,
+                        .style = is_key ? PLAN_REVERT_KEY : PLAN_REVERT,
+                        .before = undo->current_revision,
+                        .moment = undo->revision};
+    struct buffer prefix = {};
+    int exit_code = EXIT_CODE_OK;
+    for (unsigned i = 0; i < undo->patterns_count; i++) {
+        (void)pattern_prefix(&undo->patterns[i], &prefix);
+        plan_add_prefix(&plan, (struct bytes){prefix.bytes, prefix.length - 1});
+    }
+    for (size_t i = 0; !exit_code && i < undo->count; i++)
+        exit_code = add_key(&plan, undo->keys[i]);
+    if (!exit_code)
+        exit_code = plan_run(&plan);
+    if (!plan_count(&plan) && !plan.refusal)
+        (void)FAIL(undo->invocation, EXIT_CODE_OK, "nothing to do: %s",
+                   is_key         ? "the value is the same"
+                   : plan.skipped ? "only skipped keys remain"
+                                  : "the keys have been restored");
+    buffer_free(&prefix);
+    plan_free(&plan);
+    return exit_code;
+}
+
+/* ---- the command ---- */
+
+/* Without a moment, revert KEY undoes the last change, which may have deleted the key. */
+static int select_last_change(struct undo *undo)
+{
+    const struct invocation *invocation = undo->invocation;
+    bool exists;
+    int exit_code = request_key(invocation, word_bytes(&invocation->words[1]), nullptr, &exists);
+    uint64_t revision = strtoull(answer_revision(invocation), nullptr, 10);
+    if (!exists)
+        exit_code = log_find_newest(invocation, &revision);
+    revisions_add(&undo->revisions, revision);
+    return exit_code;
+}
+
+static int run(struct undo *undo, const char *at, bool is_key)
+{
+    const struct invocation *invocation = undo->invocation;
+    char before[24];
+    int exit_code = EXIT_CODE_OK;
+    if (invocation->options->revisions)
+        (void)revisions_parse(&undo->revisions, invocation->options->revisions);
+    else if (!at && is_key)
+        exit_code = select_last_change(undo);
+    else if (!at)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "name the moment with --at, for example --at 10m or --at '2026-12-01 14:00'");
+    (void)snprintf(before, sizeof(before), "%" PRIu64, revisions_first(&undo->revisions) - 1);
+    if (!exit_code)
+        exit_code = undo_find(undo, at ? at : before);
+    if (!exit_code)
+        exit_code = check_selection(undo);
+    if (!exit_code)
+        exit_code = undo_judge_expiries(undo, is_key);
+    if (exit_code)
+        return exit_code;
+    undo_note_keys(undo);
+    if (at)
+        undo_note_moment(undo, at);
+    return restore(undo, is_key);
+}
+
+/* Unless the operands are patterns, a second one is the moment. */
 int command_revert(const struct invocation *invocation)
 {
-    struct versions versions = {0};
-    bool has_patterns = options_have_patterns(invocation->options);
-    if (!has_patterns && check_literal_operands(invocation))
+    const struct options *options = invocation->options;
+    bool has_many = options_select_many(options), is_key = !has_many && !options->prefix;
+    struct undo undo = {.invocation = invocation,
+                        .patterns_count = has_many ? invocation->words_count - 1 : 1};
+    if (!has_many && check_literal_operands(invocation))
         return EXIT_CODE_USAGE;
-    if (has_patterns || invocation->options->prefix)
-        return revert_many(invocation);
-    int exit_code = versions_fetch(invocation, &versions);
-    if (!exit_code && !versions.older.revision[0] && !versions.newer.revision[0] &&
-        pattern_is_likely(&invocation->words[1])) {
-        exit_code = FAIL(invocation, EXIT_NOT_FOUND,
-                         "no such key, then or now: for many keys, add --deleted, --author, "
-                         "--glob or --prefix");
-    } else if (!exit_code) {
-        exit_code = revert_key(invocation, &versions);
-    }
-    versions_free(&versions);
+    for (unsigned i = 0; i < undo.patterns_count; i++)
+        undo.patterns[i] = is_key ? (struct pattern){.text = invocation->words[1]}
+                                  : pattern_of(options, invocation->words[1 + i]);
+    const char *at =
+        !has_many && invocation->words_count > 2 ? invocation->words[2].bytes : options->at;
+    int exit_code = run(&undo, options->revisions ? nullptr : at, is_key);
+    undo_free(&undo);
     return exit_code;
 }

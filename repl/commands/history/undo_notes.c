@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "repl/client/advice.h"
 #include "repl/client/record.h"
 
 #include <inttypes.h>
@@ -9,47 +10,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Appends the text as one word for sh, and a NUL. */
-static const char *quote(const char *text, size_t length, struct buffer *into)
+static void note_older_value(const struct undo *undo, const struct undo_key *key)
 {
-    buffer_append(into, "'", 1);
-    for (size_t i = 0; i < length; i++)
-        buffer_printf(into, text[i] == '\'' ? "'\\''" : "%c", text[i]);
-    buffer_append(into, "'", 2);
-    return (const char *)into->bytes;
-}
-
-static void note_key(const struct undo_plan *plan, const struct undo_key *key)
-{
-    bool is_older =
-        key->verdict == UNDO_WRITE && plan->invocation->options->deleted && key->newer_revision;
-    if (!is_older && !key->lost_lease)
-        return;
-    const struct buffer *bytes = &key->change.key;
-    struct buffer shown = {0}, quoted = {0};
-    display_append_escaped((const char *)bytes->bytes, bytes->length, false, &shown);
-    bool has_escapes = shown.length != bytes->length;
-    if (has_escapes) {
-        shown.length = 0;
-        word_escape((const char *)bytes->bytes, bytes->length, &shown);
-    }
-    const char *name = quote((const char *)shown.bytes, shown.length, &quoted);
-    if (is_older)
-        WARN(plan->invocation,
-             "%s gets an older value than its last; for that one, run: revert --at %" PRIu64
-             " %s%s%s",
-             name, key->newer_revision, has_escapes ? "-e " : "", name[1] == '-' ? "-- " : "",
-             name);
-    else if (key->had_own_ttl)
-        WARN(plan->invocation,
-             "%s is written without its TTL, and will not expire; put --ttl sets a new one", name);
-    else
-        WARN(plan->invocation,
-             "%s is written without its lease, and will not expire; if that still lives, put "
-             "--lease %" PRIu64 " attaches the key again",
-             name, key->lost_lease);
+    struct buffer shown = {}, command = {};
+    struct bytes name = buffer_bytes(&key->key);
+    char words[48];
+    (void)snprintf(words, sizeof(words), "revert --at %" PRIu64, key->newer_revision);
+    display_append_escaped((const char *)name.bytes, name.length, false, &shown);
+    advice_append_command(undo->invocation, words, &name, 1, &command);
+    WARN(undo->invocation, "%.*s gets an older value than its last; for that one, run: %s",
+         (int)shown.length, (const char *)shown.bytes, (const char *)command.bytes);
     buffer_free(&shown);
-    buffer_free(&quoted);
+    buffer_free(&command);
 }
 
 static int order_by_deletion(const void *a, const void *b)
@@ -62,7 +34,7 @@ static int order_by_deletion(const void *a, const void *b)
 }
 
 /* The keys have one author, and are sorted by their revisions. */
-static void note_deleter(const struct undo_plan *plan, struct undo_key *const *keys, size_t count,
+static void note_deleter(const struct undo *undo, struct undo_key *const *keys, size_t count,
                          bool is_only_one)
 {
     struct buffer text = {0};
@@ -73,67 +45,66 @@ static void note_deleter(const struct undo_plan *plan, struct undo_key *const *k
         buffer_printf(&text, " to %" PRIu64, keys[count - 1]->revision);
     if (!is_only_one && strcmp(author, RECORD_NO_AUTHOR) != 0) {
         buffer_printf(&text, "; revert and log --deleted select only those with --author ");
-        (void)quote(author, strlen(author), &text);
+        advice_append_quoted(bytes_of_text(author), &text);
     }
-    (void)FAIL(plan->invocation, EXIT_CODE_OK, "%s%.*s",
+    (void)FAIL(undo->invocation, EXIT_CODE_OK, "%s%.*s",
                is_only_one ? "" : "warning: ", (int)text.length, (const char *)text.bytes);
     buffer_free(&text);
 }
 
-static void note_deleters(const struct undo_plan *plan)
+static void note_deleters(const struct undo *undo)
 {
     struct undo_key **keys =
-        (struct undo_key **)memory_new_zeroed(plan->count, sizeof(struct undo_key *));
+        (struct undo_key **)memory_new_zeroed(undo->count, sizeof(struct undo_key *));
     size_t count = 0;
-    for (size_t i = 0; i < plan->count; i++)
-        if (plan->keys[i]->verdict == UNDO_WRITE)
-            keys[count++] = plan->keys[i];
+    for (size_t i = 0; i < undo->count; i++)
+        if (undo->keys[i]->verdict == UNDO_WRITE)
+            keys[count++] = undo->keys[i];
     qsort((void *)keys, count, sizeof(struct undo_key *), order_by_deletion);
     for (size_t begin = 0, end = 0; begin < count; begin = end) {
         while (end < count && !strcmp(keys[end]->author, keys[begin]->author))
             end++;
-        note_deleter(plan, keys + begin, end - begin, end - begin == count);
+        note_deleter(undo, keys + begin, end - begin, end - begin == count);
     }
     free((void *)keys);
 }
 
-bool undo_note_keys(const struct undo_plan *plan)
+void undo_note_keys(const struct undo *undo)
 {
-    const struct options *options = plan->invocation->options;
+    const struct options *options = undo->invocation->options;
     size_t edited = 0;
-    bool loses_expiry = false;
-    for (size_t i = 0; i < plan->count; i++) {
-        note_key(plan, plan->keys[i]);
-        loses_expiry |= plan->keys[i]->lost_lease != 0;
-        edited += plan->keys[i]->verdict == UNDO_WRITE && plan->keys[i]->has_several_authors;
+    for (size_t i = 0; options->deleted && i < undo->count; i++) {
+        const struct undo_key *key = undo->keys[i];
+        if (key->verdict == UNDO_WRITE && key->newer_revision)
+            note_older_value(undo, key);
+        edited += key->verdict == UNDO_WRITE && key->has_several_authors;
     }
     if (!options->deleted || options->author)
-        return loses_expiry;
+        return;
     if (edited)
-        WARN(plan->invocation,
+        WARN(undo->invocation,
              "other clients changed %zu of these keys before the deletion; to restore "
              "their values, use a later moment, or name who deleted them with --author",
              edited);
-    note_deleters(plan);
-    return loses_expiry;
+    note_deleters(undo);
 }
 
 /* Most revisions change none of the keys, so a revision is dated by the next one that does. */
-void undo_note_moment(const struct undo_plan *plan, const char *at)
+void undo_note_moment(const struct undo *undo, const char *at)
 {
     char time[32], age[32], when[128] = "";
-    bool is_time = plan->moment.kind == MOMENT_TIME;
-    uint64_t ms = is_time ? plan->moment.value : plan->first_ms, now_ms = clock_wall_ms();
+    bool is_time = undo->moment.kind == MOMENT_TIME;
+    uint64_t ms = is_time ? undo->moment.value : undo->first_ms, now_ms = clock_wall_ms();
     text_format_time(ms, time);
     text_format_duration(now_ms > ms ? now_ms - ms : 0, age);
     if (ms)
         (void)snprintf(when, sizeof(when), ": the state %s %s, %s ago", is_time ? "at" : "until",
                        time, age);
-    (void)FAIL(plan->invocation, EXIT_CODE_OK, "\"%s\" means revision %" PRIu64 " of %" PRIu64 "%s",
-               at, plan->revision, plan->current_revision, when);
-    if (plan->same_second_revision)
-        WARN(plan->invocation,
+    (void)FAIL(undo->invocation, EXIT_CODE_OK, "\"%s\" means revision %" PRIu64 " of %" PRIu64 "%s",
+               at, undo->revision, undo->current_revision, when);
+    if (undo->same_second_revision)
+        WARN(undo->invocation,
              "that is before the changes that \"log\" shows with this time; for the state after "
              "them, use --at %" PRIu64,
-             plan->same_second_revision);
+             undo->same_second_revision);
 }

@@ -1,10 +1,9 @@
-/* Says on standard error what a plan (undo_plan.h) does that its user may not expect. */
+/* Says on standard error what a revert does that its user may not expect. */
 #pragma once
 
-#include "repl/commands/history/undo_plan.h"
+#include "repl/commands/history/undo.h"
 
-/* Keys that get an older value than their last or lose their expiry, and who has deleted keys. Returns
- * whether a key loses its expiry. */
-bool undo_note_keys(const struct undo_plan *plan);
+/* Keys that get an older value than their last, and who has deleted keys. */
+void undo_note_keys(const struct undo *undo);
 /* The revision and time that `at` means. */
-void undo_note_moment(const struct undo_plan *plan, const char *at);
+void undo_note_moment(const struct undo *undo, const char *at);

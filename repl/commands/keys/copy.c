@@ -3,92 +3,103 @@
  * only if it has not changed. */
 #include "repl/commands/functions.h"
 
-#include "common/clock.h"
+#include "repl/client/lease_times.h"
 #include "repl/client/listing.h"
-#include "repl/commands/keys/plan.h"
+#include "repl/commands/plan/apply.h"
+#include "repl/commands/plan/compare.h"
 
 #include <ctype.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 struct copy {
     struct plan plan;
     bool is_move;
-    struct listing sources, targets;
-    struct buffer key;      /* the current target */
-    uint64_t checked_lease; /* the last shared lease that could be used */
-    bool has_source;
+    struct bytes from, to;
+    struct buffer key; /* the last result of renamed() */
+    struct lease_times leases;
 };
 
-/* Gives the change the expiry of the source. */
-static int keep_expiry(struct copy *copy, const struct record *source, struct change *change)
+static struct bytes renamed(struct copy *copy, struct bytes key, struct bytes from, struct bytes to)
 {
-    const struct invocation *invocation = copy->plan.invocation;
-    const struct exchange_answer *answer = &invocation->session->client.answer;
-    struct error error = {""};
-    char path[32];
-    change->lease = source->lease;
-    if (!source->lease || source->lease == copy->checked_lease)
-        return EXIT_CODE_OK;
-    snprintf(path, sizeof(path), "/leases/%" PRIu64, source->lease);
-    struct client_request request = {.method = "GET", .path = path};
-    enum client_result result = request_send(invocation, &request, &error);
-    if (result == CLIENT_ANSWERED && (answer->status == 403 || answer->status == 404)) {
-        bool is_gone = answer->status == 404;
-        plan_report(&copy->plan, is_gone ? EXIT_PRECONDITION : EXIT_CODE_FAILURE,
-                    record_key(source),
-                    is_gone ? "the key has just expired or changed: try again"
-                            : "the token may not use the key's TTL or lease");
-        return EXIT_CODE_OK;
-    }
-    int exit_code = request_check(invocation, &request, result, &error);
-    if (exit_code)
-        return exit_code;
-    cJSON *lease = client_json(answer);
-    double left_s = cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(lease, "remaining_s"));
-    cJSON_Delete(lease);
-    if (!(left_s >= 0 && left_s <= UINT32_MAX))
-        return request_fail_malformed(invocation);
-    if (record_is_own_lease(source->lease, source->revision)) {
-        change->lease = 0;
-        change->expires_ms = clock_boot_ms() + (uint64_t)(left_s * 1000);
-    } else {
-        copy->checked_lease = source->lease;
-    }
-    return EXIT_CODE_OK;
+    copy->key.length = 0;
+    buffer_append(&copy->key, to.bytes, to.length);
+    buffer_append(&copy->key, key.bytes + from.length, key.length - from.length);
+    return buffer_bytes(&copy->key);
 }
 
-static int add_key(struct copy *copy, const struct record *source)
+/* The wanted key has the expiry of its source, and for on_target also the revision. */
+static int want_copy(struct copy *copy, const struct record *source)
 {
-    const struct invocation *invocation = copy->plan.invocation;
-    const struct word *from = &invocation->words[1], *to = &invocation->words[2];
-    struct bytes value = record_value(source);
-    uint64_t revision;
-    copy->has_source = true;
-    copy->key.length = 0;
-    buffer_append(&copy->key, to->bytes, to->length);
-    buffer_append(&copy->key, source->key.bytes + from->length, source->key.length - from->length);
-    struct bytes key = buffer_bytes(&copy->key);
-    int exit_code = listing_seek(&copy->targets, key, &revision);
+    struct change wanted = {.key = renamed(copy, record_key(source), copy->from, copy->to),
+                            .value = record_value(source),
+                            .revision = source->revision};
+    struct lease_time time = {};
+    bool is_own = record_is_own_lease(source->lease, source->revision);
+    int exit_code = source->lease ? lease_times_find(&copy->leases, source->lease, !is_own, &time)
+                                  : EXIT_CODE_OK;
     if (exit_code)
         return exit_code;
-    if (key.length > LIMIT_KEY_BYTES_CAP)
-        plan_report(&copy->plan, EXIT_CODE_FAILURE, key, "the key is longer than key_bytes_max");
-    if (revision && !invocation->options->overwrite)
-        plan_report(&copy->plan, EXIT_PRECONDITION, key, "the key exists; --overwrite replaces it");
-    struct change put = change_new(key, &value, revision);
-    exit_code = keep_expiry(copy, source, &put);
-    if (exit_code) {
-        change_free(&put);
-        return exit_code;
+    *(is_own ? &wanted.ttl_ms : &wanted.lease) = is_own ? time.ttl_ms : source->lease;
+    if (time.state == LEASE_ENDED)
+        plan_report(&copy->plan, EXIT_PRECONDITION, record_key(source),
+                    "the key has just expired or changed: try again");
+    if (time.state == LEASE_FORBIDDEN)
+        plan_report(&copy->plan, EXIT_CODE_FAILURE, record_key(source),
+                    "the token may not use the key's TTL or lease");
+    if (wanted.key.length > LIMIT_KEY_BYTES_CAP)
+        plan_report(&copy->plan, EXIT_CODE_FAILURE, wanted.key,
+                    "the key is longer than key_bytes_max");
+    return plan_want(&copy->plan, &wanted);
+}
+
+/* A target that equals its source is no obstacle to a copy of a prefix, so that it can be repeated. A move writes
+ * such a target again: the source must not be deleted if the target has changed meanwhile. */
+static int on_target(void *context, const struct change *wanted, const struct record *stored)
+{
+    struct copy *copy = context;
+    const struct options *options = copy->plan.invocation->options;
+    bool is_same = stored && !bytes_compare(record_value(stored), wanted->value) &&
+                   (wanted->ttl_ms ? record_is_own_lease(stored->lease, stored->revision)
+                                   : stored->lease == wanted->lease);
+    if (stored && !options->overwrite && !(is_same && options->prefix))
+        plan_refuse(&copy->plan, EXIT_PRECONDITION, wanted,
+                    "the key exists; --overwrite replaces it");
+    if (is_same && !copy->is_move && !(wanted->ttl_ms && options->overwrite)) {
+        copy->plan.unchanged++;
+        return EXIT_CODE_OK;
     }
-    exit_code = plan_add(&copy->plan, put, NULL);
+    struct change put = *wanted;
+    put.revision = stored ? stored->revision : 0;
+    put.is_tied = copy->is_move;
+    int exit_code = plan_add(&copy->plan, &put, stored ? stored->value.length : 0, false);
     if (exit_code || !copy->is_move)
         return exit_code;
-    struct change removal = change_new(record_key(source), NULL, source->revision);
-    removal.is_tied = true;
-    return plan_add(&copy->plan, removal, NULL);
+    struct change removal = {.key = renamed(copy, wanted->key, copy->to, copy->from),
+                             .kind = CHANGE_DELETE,
+                             .revision = wanted->revision};
+    return plan_add(&copy->plan, &removal, wanted->value.length, false);
+}
+
+static int read_sources(struct copy *copy)
+{
+    const struct invocation *invocation = copy->plan.invocation;
+    bool is_prefix = invocation->options->prefix;
+    /* A key is the first one of those that begin with it. */
+    struct listing sources = {.invocation = invocation,
+                              .prefix = invocation->words[1],
+                              .leases = true,
+                              .is_one_moment = true,
+                              .limit = !is_prefix};
+    int exit_code = EXIT_CODE_OK;
+    while (!exit_code && !(exit_code = listing_next(&sources)) && sources.has_record)
+        if (is_prefix || sources.record.key.length == copy->from.length)
+            exit_code = want_copy(copy, &sources.record);
+    listing_free(&sources);
+    if (exit_code || copy->plan.wanted_count)
+        return exit_code;
+    return FAIL(invocation, EXIT_NOT_FOUND,
+                is_prefix ? "no key begins with the source"
+                          : "no such key; for all keys that begin with it, add --prefix");
 }
 
 /* Whether only `folder` ends with a slash, and the other one with no separator at all. */
@@ -123,30 +134,22 @@ static int check_operands(const struct invocation *invocation)
 
 static int run(const struct invocation *invocation, bool is_move)
 {
-    const struct word *from = &invocation->words[1];
-    bool is_prefix = invocation->options->prefix;
-    /* A key is the first one of those that begin with it. */
-    struct listing listing = {.invocation = invocation, .limit = is_prefix ? 0 : 1};
-    struct copy copy = {.plan = {.invocation = invocation},
+    struct copy copy = {.plan = {.invocation = invocation, .style = PLAN_PUSH},
                         .is_move = is_move,
-                        .sources = listing,
-                        .targets = listing};
-    copy.sources.prefix = *from;
-    copy.sources.leases = copy.sources.is_one_moment = true;
-    copy.targets.prefix = invocation->words[2];
-    copy.targets.keys_only = true;
+                        .from = word_bytes(&invocation->words[1]),
+                        .to = word_bytes(&invocation->words[2]),
+                        .leases.invocation = invocation};
     int exit_code = check_operands(invocation);
-    while (!exit_code && !(exit_code = listing_next(&copy.sources)) && copy.sources.has_record)
-        if (is_prefix || copy.sources.record.key.length == from->length)
-            exit_code = add_key(&copy, &copy.sources.record);
-    if (!exit_code && !copy.has_source)
-        exit_code = FAIL(invocation, EXIT_NOT_FOUND,
-                         is_prefix ? "no key begins with the source"
-                                   : "no such key; for all keys that begin with it, add --prefix");
+    if (is_move)
+        plan_add_prefix(&copy.plan, copy.from);
+    if (!exit_code)
+        exit_code = read_sources(&copy);
+    if (!exit_code && !copy.plan.refusal)
+        exit_code = plan_compare(
+            &(struct comparison){.plan = &copy.plan, .on_wanted = on_target, .context = &copy});
     if (!exit_code)
         exit_code = plan_run(&copy.plan);
-    listing_free(&copy.sources);
-    listing_free(&copy.targets);
+    lease_times_free(&copy.leases);
     buffer_free(&copy.key);
     plan_free(&copy.plan);
     return exit_code;

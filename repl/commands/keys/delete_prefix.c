@@ -3,7 +3,7 @@
 #include "common/progress.h"
 #include "repl/client/listing.h"
 #include "repl/client/undoable.h"
-#include "repl/commands/keys/plan.h"
+#include "repl/commands/plan/report.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -84,7 +84,7 @@ static int show_keys(const struct invocation *invocation)
     struct buffer text = {};
     int exit_code = listing_next(&listing);
     while (!exit_code && listing.has_record) {
-        plan_append_line(invocation, "delete", record_key(&listing.record), nullptr, &text);
+        report_append_key(invocation, "delete", record_key(&listing.record), &text);
         if (text.length >= BUFSIZ)
             exit_code = print_result(invocation, &text);
         if (!exit_code)

@@ -3,15 +3,19 @@
 #include "repl/commands/functions.h"
 
 #include "common/progress.h"
+#include "repl/client/changes.h"
+#include "repl/client/lease_times.h"
 #include "repl/client/listing.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 struct scan {
     const struct invocation *invocation;
     struct listing listing;
     struct buffer text; /* of the page */
     bool is_export;
+    struct lease_times leases; /* of an export */
 };
 
 /* An export writes the newline of a page's last line only with the next page or the end. So if it is
@@ -28,6 +32,24 @@ static int print_page(void *context)
     return exit_code;
 }
 
+/* A key that expires has its lease in its line, and the seconds that it has left, if they are known. They are not
+ * known for a lease that has ended since a moment in the past, or without a leader. */
+static int append_json(struct scan *scan)
+{
+    const struct options *options = scan->invocation->options;
+    const struct listing *listing = &scan->listing;
+    struct lease_time time = {.state = LEASE_FORBIDDEN};
+    int exit_code = listing->record.lease && !options->stale
+                        ? lease_times_find(&scan->leases, listing->record.lease, false, &time)
+                        : EXIT_CODE_OK;
+    buffer_append(&scan->text, listing->json.bytes, listing->json.length);
+    if (time.state == LEASE_LIVES || (time.state == LEASE_ENDED && !options->at)) {
+        scan->text.length -= strlen("}\n");
+        buffer_printf(&scan->text, ",\"ttl\":%" PRIu64 "}\n", (time.ttl_ms + 999) / 1000);
+    }
+    return exit_code;
+}
+
 static int scan_all(struct scan *scan)
 {
     const struct invocation *invocation = scan->invocation;
@@ -35,17 +57,16 @@ static int scan_all(struct scan *scan)
     struct listing *listing = &scan->listing;
     bool is_json = options->json || scan->is_export;
     listing->invocation = invocation;
-    listing->at = options->at;
     listing->keys_only = options->keys_only;
     listing->stale = options->stale;
     listing->search = options->search;
     listing->keeps_json = is_json;
     listing->on_page = print_page;
     listing->context = scan;
-    int exit_code = listing_next(listing);
-    for (; !exit_code && listing->has_record; exit_code = listing_next(listing))
+    int exit_code = EXIT_CODE_OK;
+    while (!exit_code && !(exit_code = listing_next(listing)) && listing->has_record)
         if (is_json)
-            buffer_append(&scan->text, listing->json.bytes, listing->json.length);
+            exit_code = append_json(scan);
         else
             record_append(&listing->record, options->format, &scan->text);
     if (exit_code && scan->text.length && !scan->is_export)
@@ -58,6 +79,7 @@ int command_scan(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
     struct scan scan = {.invocation = invocation,
+                        .listing.at = options->at,
                         .listing.limit = options->limit,
                         .listing.delimiter = options->delimiter};
     if (invocation->words_count > 1)
@@ -71,10 +93,24 @@ int command_scan(const struct invocation *invocation)
  * missing. */
 int command_export(const struct invocation *invocation)
 {
-    struct scan scan = {.invocation = invocation, .is_export = true, .listing.is_one_moment = true};
+    const struct options *options = invocation->options;
+    struct scan scan = {.invocation = invocation,
+                        .is_export = true,
+                        .leases.invocation = invocation,
+                        .listing = {.is_one_moment = true, .leases = !options->keys_only}};
+    char at[24];
+    uint64_t revision = 0;
     if (invocation->words_count > 1 && !session_is_dash(invocation, 1))
         scan.listing.prefix = invocation->words[1];
-    int exit_code = scan_all(&scan);
+    /* The server lists leases only at a revision, not at a time. */
+    int exit_code = options->at ? changes_find_revision(invocation, scan.listing.prefix,
+                                                        options->at, &revision, nullptr)
+                                : EXIT_CODE_OK;
+    (void)snprintf(at, sizeof(at), "%" PRIu64, revision);
+    scan.listing.at = options->at ? at : nullptr;
+    if (!exit_code)
+        exit_code = scan_all(&scan);
+    lease_times_free(&scan.leases);
     if (!exit_code) {
         buffer_printf(&scan.text,
                       "{\"count\":%" PRIu64 ",\"more\":false,\"next\":null,\"revision\":%s}\n",

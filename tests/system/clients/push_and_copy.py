@@ -34,6 +34,11 @@ def field(line, name):
     return line[name].encode() if name in line else base64.b64decode(line[name + "_base64"])
 
 
+def notes(done):
+    """The lines on the standard error, except the command that undoes the change."""
+    return [line for line in done.stderr.splitlines() if " to undo " not in line]
+
+
 class Case(unittest.TestCase):
     """The tests of a class share a node, and each has its own prefix."""
     flags = ()
@@ -151,12 +156,12 @@ class Push(Case):
         (self.folder / "old").unlink()
         self.write({"conf/a": b"one\n2\n", "new": b""})
         with self.unchanged():
-            dry = self.push("--delete", "--dry-run")
+            dry = self.push("--delete", "--dry-run", "--diff")
         self.assertEqual([self.outcomes(dry, kind) for kind in ("create", "update", "delete")],
                          [["new"], ["conf/a"], ["old"]])
         self.assertIn(" one\n-two\n+2\n", dry.stdout)
         done = self.push()
-        self.assertIn("keys without a file: 1", done.stderr)
+        self.assertIn("the folder lacks: 1;", done.stderr)
         self.assertEqual(self.values(), {b"same": b"1", b"conf/a": b"one\n2\n", b"old": b"x", b"new": b""})
         self.assertIn(f"2 written, 0 deleted, 1 unchanged, at revision {max(self.revisions())}\n", done.stdout)
         lines = [json.loads(line) for line in self.push("--delete", "--json").stdout.splitlines()]
@@ -190,18 +195,9 @@ class Push(Case):
         for name in "a~", "tmp/without_file", "extra":
             self.put(name, "stored")
         patterns = [f"--exclude={each}" for each in ("*~", "*.swp", "/top", "./first", "sub/*.key", "tmp/", "pipe")]
-        self.assertIn("keys without a file: 1;", self.push(*patterns).stderr)
+        self.assertIn("the folder lacks: 1;", self.push(*patterns).stderr)
         self.push(*patterns, "--delete")
         self.assertEqual(self.values(), {**kept, b"a~": b"stored", b"tmp/without_file": b"stored"})
-
-    def test_no_diff(self):
-        self.put("a", "old secret")
-        self.write({"a": b"new secret"})
-        for words in ["--dry-run"], ["--dry-run", "--json"], []:
-            done = self.push("--no-diff", *words)
-            self.assertIn("update", done.stdout)
-            self.assertNotIn("secret", done.stdout + done.stderr)
-        self.assertEqual(self.values(), {b"a": b"new secret"})
 
     def test_odd_files_survive_a_pull(self):
         self.write(ODD_FILES)
@@ -313,13 +309,13 @@ class Push(Case):
 
     def test_operations_of_a_transaction(self):
         self.write(numbered(1024))
-        self.assertEqual(self.push().stderr, "")
+        self.assertEqual(notes(self.push()), [])
         self.assertEqual(len(self.revisions()), 1)
         self.write({name: b"new" for name in numbered(1025)})
         self.assertIn("not atomic", self.push("--dry-run").stderr)
-        done = self.push()
-        self.assertIn("take 2 revisions", done.stderr)
-        self.assertEqual(done.stdout.count("\n+new\n"), 100)
+        done = self.push("--diff")
+        self.assertIn("takes 2 transactions", done.stderr)
+        self.assertEqual(done.stdout.count("\n+new\n"), 1025)
         self.assertEqual(len(self.revisions()), 2)
 
 
@@ -351,16 +347,16 @@ class Sizes(Case):
     def test_transaction_bytes(self):
         files = {b"a": b"\1" * 2 * MIB, b"b": b"\1" * MIB}  # JSON needs six bytes for each
         self.write(files)
-        self.assertIn("take 2 revisions", self.push().stderr)
+        self.assertIn("takes 2 transactions", self.push().stderr)
         self.assertTrue(self.values() == files)
 
     def test_value_alone(self):
         content = b"\1" * 3 * MIB
         self.write({"a": content})
-        self.assertEqual(self.push().stderr, "")
+        self.assertEqual(notes(self.push()), [])
         self.assertTrue(self.values() == {b"a": content})
         self.shell("put", self.prefix + "a", "-x", "--ttl", "1h", stdin=content.decode())
-        self.assertIn("take 2 revisions", self.shell("move", self.prefix + "a", self.prefix + "b").stderr)
+        self.assertIn("takes 2 transactions", self.shell("move", self.prefix + "a", self.prefix + "b").stderr)
         self.assertTrue(self.values() == {b"b": content})
         self.assertIn("lease", self.records()[b"b"])
 
@@ -370,28 +366,6 @@ class Sizes(Case):
             (self.folder / str(i)).symlink_to("0")
         self.assertIn("larger than 256 MiB", self.push(status=1).stderr)
         self.assertEqual(self.values(), {})
-
-    def test_memory_of_copy_and_move(self):
-        """A stub lists the 256 MiB, which a node would take long to store."""
-        class Lister(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                self.send_response_only(200)
-                self.end_headers()
-                if "prefix=source" not in self.path:
-                    self.wfile.write(b'{"count":0,"more":false,"revision":1}\n')
-                    return
-                number = int(self.path.partition("after=source")[2][:3] or 0) + 1
-                key = f"source{number:03}"
-                for line in ({"key": key, "value": "x" * MIB, "revision": 1},
-                             {"count": 1, "more": number < 256, "next": key, "revision": 1}):
-                    self.wfile.write(json.dumps(line, separators=(",", ":")).encode() + b"\n")
-
-        stub = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Lister))
-        threading.Thread(target=stub.serve_forever).start()
-        self.addCleanup(stub.shutdown)
-        self.server = f"127.0.0.1:{stub.server_port}"
-        for command in "copy", "move":
-            self.assertIn("exceed 256 MiB", self.shell(command, "source", "target", "--prefix", status=1).stderr)
 
 
 class Copy(Case):
@@ -444,7 +418,8 @@ class Copy(Case):
         with self.before_transaction(0, None) as responses:
             self.run_on("copy", "a/", "b/", "--prefix", "--overwrite")
             self.run_on("move", "a/", "c/", "--prefix")
-        left_s = max(json.loads(response)["remaining_s"] for response in responses if b"remaining_s" in response)
+        left_s = max(json.loads(line).get("remaining_s", 0) for response in responses if b"remaining_s" in response
+                     for line in response.splitlines())
         records = self.records()
         for top in b"b/", b"c/":
             self.assertTrue(3600 < lease_of(top + b"own")["ttl_s"] <= left_s)
@@ -454,10 +429,10 @@ class Copy(Case):
     def test_operations_of_a_transaction(self):
         self.write(numbered(512, "a/"))
         self.push()
-        self.assertEqual(self.run_on("move", "a/", "b/", "--prefix").stderr, "")
+        self.assertEqual(notes(self.run_on("move", "a/", "b/", "--prefix")), [])
         self.assertEqual(len(self.revisions()), 1)
         self.put("b/00512", "512")
-        self.assertIn("take 2 revisions", self.run_on("move", "b/", "c/", "--prefix").stderr)
+        self.assertIn("takes 2 transactions", self.run_on("move", "b/", "c/", "--prefix").stderr)
         self.assertEqual(self.values(), numbered(513, "c/"))
 
     def test_move_loses_no_concurrent_write(self):

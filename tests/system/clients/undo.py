@@ -17,6 +17,8 @@ from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 from system.clients import push_and_copy
 
+WITH_TTL = "; --assume-ttl restores it with a new TTL"
+
 
 class Case(push_and_copy.Case):
     @classmethod
@@ -51,6 +53,10 @@ class Case(push_and_copy.Case):
     def texts(self):
         return {name.decode(): value.decode() for name, value in self.values().items()}
 
+    def ttls(self):
+        return {name.decode(): self.get(f"/leases/{line['lease']}")[0]["ttl_s"]
+                for name, line in self.records().items() if "lease" in line}
+
     def log(self, pattern, *words):
         lines = self.shell("log", self.prefix + pattern, *words).stdout.replace(self.prefix, "").splitlines()
         return [" ".join(line.split("\t")[2:]) for line in lines]
@@ -66,7 +72,7 @@ class Revert(Case):
             with self.subTest(patterns), self.unchanged():
                 done = self.revert(patterns, at, "--glob", "--dry-run", *options)
                 self.assertEqual(self.outcomes(done, "put"), keys.split())
-                self.assertIn("one transaction", done.stderr)
+                self.assertRegex(done.stderr, "1 change;|changes in one transaction")
         self.assertIn("* is a wildcard only", self.revert("ab*", at, "--prefix", status=3).stderr)
         self.revert("a*", at, "--prefix")
         self.assertEqual(self.texts(), {"a*b": "v"})
@@ -126,11 +132,67 @@ class Revert(Case):
                 self.node.stop()
                 self.node.start()
             self.assertEqual(self.outcomes(self.revert("*e*", at, "--deleted"), "skip"),
-                             ["expired\tit has expired", "revoked\tits lease has ended"])
+                             ["expired\tit has expired", "revoked\tits lease has ended" + WITH_TTL])
             self.assertEqual({name: line["lease"] for name, line in self.records().items()}, {b"kept": kept})
         self.assertIn("it had a TTL", self.revert("own", at, "--deleted", status=4).stdout)
-        self.revert("own", at, "--prefix", "--yes")
-        self.assertNotIn("lease", self.records()[b"own"])
+        with self.unchanged():
+            for options in [], ["--prefix"]:
+                done = self.revert("own", at, "--yes", *options, status=4)
+                self.assertIn("it had a TTL" + WITH_TTL, done.stdout + done.stderr)
+            self.assertIn(WITH_TTL, self.revert("expired", at, status=4).stderr)
+        self.revert("*", at, "--deleted", "--assume-ttl=2h")
+        self.assertNotIn(b"expired", self.records())
+        self.revert("expired", at, "--assume-ttl=2h")
+        self.assertEqual(self.ttls(), {"kept": 3600, "own": 7200, "revoked": 7200, "expired": 7200})
+        with self.unchanged():
+            self.revert("*", at, "--glob", "--assume-ttl=2h")
+
+    def test_a_version_returns_with_its_expiry(self):
+        lease = int(self.shell("lease", "create", "1h").stdout)
+        for options in [], ["--prefix"], ["--glob"]:
+            self.change("root", {"both": "old", "gone": "old", "same": "old"}, lease=lease)
+            self.change("root", {"ttl": "old"}, ttl="3h")
+            at = self.change("root", {"now": "old", "kept": "old"})
+            self.change("root", {"both": "new", "now": "new", "gone": None, "created": "new", "same": "old"},
+                        lease=lease)
+            self.change("root", {"ttl": "new", "kept": "old"}, ttl="2h")
+            for key in "both created gone kept now same ttl".split():
+                self.assertEqual("nothing to do" in self.revert(key, at, *options).stderr, key == "same")
+            self.assertEqual(self.texts(), dict.fromkeys("both gone kept now same ttl".split(), "old"))
+            self.assertEqual({name for name, line in self.records().items() if line.get("lease") == lease},
+                             {b"both", b"gone", b"same"})
+            ttls = self.ttls()
+            self.assertTrue(3600 < ttls.pop("ttl") <= 7200)
+            self.assertEqual(set(ttls), {"both", "gone", "same"})
+
+    def test_locks_of_etcd_are_left_alone(self):
+        first, second = (int(self.shell("lease", "create", "1h").stdout) for _ in range(2))
+        self.change("root", {f"lock/{first:x}": ""}, lease=first)
+        at = self.change("root", {"color": "good"})
+        self.change("root", {f"lock/{first:x}": None, f"lock/{second:x}": ""}, lease=second)
+        self.change("root", {"color": "bad"})
+        done = self.revert("*", at, "--glob", "--assume-ttl=1h")
+        self.assertEqual(done.stdout.count("a lock or an election"), 2)
+        self.assertEqual(self.texts(), {"color": "good", f"lock/{second:x}": ""})
+
+    def test_key(self):
+        key = self.prefix + "k"
+        self.shell("revert", key, status=3)
+        good = self.change("alice", {"k": "good", "k2": "other"})
+        self.change("alice", {"k": "bad", "k2": "newer"})
+        done = self.shell("revert", key)
+        self.assertEqual((done.stdout, self.texts()), ("OK\n", {"k": "good", "k2": "newer"}))
+        self.change("alice", {"k": None})
+        result = json.loads(self.shell("revert", key, "--json").stdout)
+        self.assertEqual((result["ok"], result["revision"]), (True, self.records()[b"k"]["revision"]))
+        with self.unchanged():
+            self.assertIn("the value is the same", self.shell("revert", key, str(good)).stderr)
+            self.assertIn("use either", self.shell("revert", key, str(good), "--at=1", status=2).stderr)
+        with self.before_transaction(1, lambda: self.change("bob", {"k": "bob"})):
+            self.shell("revert", key, str(good - 1), status=4)
+        self.assertEqual(self.texts()["k"], "bob")
+        self.shell("revert", key, str(good - 1))
+        self.assertEqual(self.texts(), {"k2": "newer"})
 
     def test_changed_expiry(self):
         lease = int(self.shell("lease", "create", "1h").stdout)
@@ -156,7 +218,9 @@ class Revert(Case):
         self.assertEqual(list(self.texts()), list(keys)[:1024])
         with self.before_transaction(1, lambda: self.change("bob", {"z/1099": "bob", "a/1099": "bob"})):
             done = self.revert("z/ a/", at, "--deleted", status=4)
-        self.assertEqual(self.outcomes(done, "skip"), [f"{each}/1099\tchanged while this command ran" for each in "za"])
+        self.assertEqual(self.outcomes(done, "conflict"), ["z/1099"])
+        done = self.revert("z/ a/", at, "--deleted", status=4)
+        self.assertEqual(self.outcomes(done, "skip"), [f"{each}/1099\tchanged later by token:bob" for each in "za"])
         self.assertEqual(self.texts(), keys | {"z/1099": "bob", "a/1099": "bob"})
 
     def test_mistakes_change_nothing(self):
@@ -172,7 +236,7 @@ class Revert(Case):
                 self.assertIn(text, self.revert(patterns, moment, *options.split(), status=status).stderr)
             self.shell("revert", self.prefix, "--deleted", status=2)
             self.token = self.node.shell("token", "create", "a", "--read", self.prefix, "--write", self.prefix + "a/")
-            self.assertIn("403", self.revert("a/ b/", at, "--deleted", status=1).stderr)
+            self.assertIn("b/1: the token may not", self.revert("a/ b/", at, "--deleted", status=1).stderr)
 
     def test_a_broken_stream_continues_on_another_server(self):
         at = self.lose(dict.fromkeys("abc", "v"))

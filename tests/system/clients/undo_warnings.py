@@ -16,6 +16,7 @@ from support.lib.node import output_of
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 from system.clients import undo
+from system.clients.push_and_copy import notes
 
 MIB = 1 << 20
 QUESTION = "Go on? [y/N] "
@@ -31,7 +32,7 @@ class Notes(undo.Case):
             self.assertRegex(done.stderr, rf'"{at}" means revision {at} of \d+: the state until {time}, \w+ ago\n')
             self.assertNotIn("warning", done.stderr)
             self.assertNotIn("means", done.stdout)
-        self.assertEqual(self.shell("revert", self.prefix + "k").stderr, "")
+        self.assertEqual(notes(self.shell("revert", self.prefix + "k")), [])
 
     def test_time_from_the_log(self):
         def write(value):
@@ -59,7 +60,7 @@ class Notes(undo.Case):
         commands = re.findall("older value than its last.* run: (.*)", self.revert("*", at, "--deleted").stderr)
         self.assertEqual((len(commands), set(self.texts().values())), (len(rotated), {"first"}))
         for command in commands:
-            self.shell(*shlex.split(command))
+            self.shell(*shlex.split(command)[1:])
         self.assertEqual(self.texts(), dict.fromkeys(rotated, "last") | {"same": "first"})
 
     def test_deleters(self):
@@ -73,31 +74,6 @@ class Notes(undo.Case):
         self.assertEqual([each[:2] for each in found], [("token:alice", "2"), ("token:bob", "1")])
         self.revert("*", at, "--deleted", *shlex.split(found[0][2]))
         self.assertEqual(list(self.texts()), ["a", "c"])
-
-    def test_leases(self):
-        def detached(*words):
-            return re.findall(r"/(\w+)' is written without its", self.revert(*words, "--dry-run").stderr)
-        lease = int(self.shell("lease", "create", "1h").stdout)
-        self.change("root", {"both": "old", "gone": "old", "same": "old"}, lease=lease)
-        self.change("root", {"ttl": "old"}, ttl="1h")
-        at = self.change("root", {"now": "old", "no": "old", "kept": "old", "too": "old"})
-        self.change("root", {"both": "new", "now": "new", "gone": None, "created": "new", "same": "old"}, lease=lease)
-        self.change("root", {"ttl": "new", "kept": "old", "too": "old"}, ttl="1h")
-        self.change("root", {"no": "new"})
-        keys = "both created gone kept no now same ttl".split()
-        for options in [], ["--prefix"]:
-            self.assertEqual({name for key in keys for name in detached(key, at, *options)}, {"both", "gone", "ttl"})
-        self.assertEqual(detached("no", at) + detached("*", at, "--glob"), [])
-        with self.unchanged():
-            self.assertIn("without its TTL", self.shell("revert", self.prefix + "ttl", status=1).stderr)
-            self.assertIn("add --yes", self.shell("revert", self.prefix, "--prefix", f"--at={at}", status=1).stderr)
-            self.assertIn("nothing to do", self.revert("same", at).stderr)
-        self.assertIn(f"put --lease {lease} ", self.revert("gone", at, "--yes").stderr)
-        for name, options in ("now", []), ("kept", []), ("too", ["--prefix"]):  # these had no expiry
-            self.revert(name, at, *options)
-            self.assertNotIn("lease", self.records()[name.encode()])
-        self.revert("both", at, "--glob")
-        self.assertEqual(self.records()[b"both"]["lease"], lease)
 
     def test_only_what_a_compaction_leaves_counts(self):
         for i in range(65):

@@ -1,4 +1,4 @@
-/* The commands log, diff and revert. */
+/* The commands log and diff. */
 #include "tests/unit/repl/fixture.h"
 
 #include "tests/unit/unit.h"
@@ -21,16 +21,6 @@ static void expect(const struct row *rows, const char *line, int exit_code, cons
     ck_assert_msg(run(line, server.url, NULL) == exit_code, "%s: %s", line, output);
     server_close(&server);
     ck_assert_msg(!strcmp(output, expected), "%s: %s", line, output);
-}
-
-/* The last request begins and ends so, and has this header line. */
-static void expect_write(const char *begin, const char *header, const char *body)
-{
-    const char *request = server.requests[server.requests_count - 1];
-    const char *end = strstr(request, "\r\n\r\n");
-    ck_assert_msg(!strncmp(request, begin, strlen(begin)) && strstr(request, header) &&
-                      strstr(request, "Idempotency-Key: ") && end && !strcmp(end + 4, body),
-                  "%s", request);
 }
 
 /* ---- log ---- */
@@ -123,39 +113,7 @@ START_TEST(test_diff_shows_what_has_changed)
 }
 END_TEST
 
-/* ---- revert ---- */
-
-/* With --yes, a revert works even if the server refuses what its notes need. This row ends each table. */
-#define OTHER_READS                                                                                \
-    {"GET /", "403 Forbidden", ""},                                                                \
-    {                                                                                              \
-        NULL                                                                                       \
-    }
-#define NO_NOTES                                                                                   \
-    "conure-repl: revert: warning: cannot read the key's changes; if it has a lease or TTL, it "   \
-    "loses that\n"
-
-START_TEST(test_revert_writes_only_if_nobody_else_did)
-{
-    static const struct row rows[] = {
-        {"GET /kv?key=k ", OK_AT("12"), "bad"},     {"GET /kv?key=k&at=11 ", OK_AT("8"), "good"},
-        {"GET /kv?key=k&at=2 ", MISSING},           {"GET /kv?key=gone ", MISSING},
-        {"GET /kv?key=gone&at=5 ", OK_AT("5"), ""}, {"PUT /kv", OK_AT("13"), "OK\n"},
-        {"DELETE /kv", OK_AT("14"), "OK\n"},        OTHER_READS};
-    expect(rows, "revert k --yes", 0,
-           "--- k at revision 12\n+++ k at revision 8\n@@ -1 +1 @@\n-bad\n+good\n" NO_NOTES "OK\n");
-    expect_write("PUT /kv?key=k ", "If-Match: \"12\"\r\n", "good");
-    expect(rows, "revert k 2 --json", 0, "{\"ok\":true,\"revision\":14}\n");
-    expect_write("DELETE /kv?key=k ", "If-Match: \"12\"\r\n", "");
-    expect(rows, "revert gone 5", 1,
-           NO_NOTES "conure-repl: revert: refused; to go on anyway, add --yes\n");
-    expect(rows, "revert gone 5 --yes", 0, NO_NOTES "OK\n");
-    expect_write("PUT /kv?key=gone ", "If-None-Match: *\r\n", "");
-}
-END_TEST
-
-/* The last change of a key may have deleted it. */
-START_TEST(test_revert_restores_a_deleted_key)
+START_TEST(test_diff_of_a_deleted_key)
 {
     static const char versions[] =
         "{\"key\":\"gone\",\"value\":\"v\",\"revision\":3,\"time\":null}\n"
@@ -163,35 +121,12 @@ START_TEST(test_revert_restores_a_deleted_key)
     static const struct row rows[] = {{"GET /kv?key=gone&versions", "200 OK", versions},
                                       {"GET /kv?key=gone&at=29 ", OK_AT("3"), "v\n"},
                                       {"GET /kv?key=gone ", MISSING},
-                                      {"PUT /kv", OK_AT("31"), "OK\n"},
-                                      OTHER_READS};
+                                      {NULL}};
     expect(rows, "diff gone", 0,
            "--- gone at revision 3\n+++ gone does not exist\n@@ -1 +0,0 @@\n-v\n");
-    expect(rows, "revert gone --yes", 0,
-           "--- gone does not exist\n+++ gone at revision 3\n@@ -0,0 +1 @@\n+v\n" NO_NOTES "OK\n");
-    expect_write("PUT /kv?key=gone ", "If-None-Match: *\r\n", "v\n");
 }
 END_TEST
 
-START_TEST(test_revert_that_is_not_possible_changes_nothing)
-{
-    static const struct row rows[] = {
-        {"GET /kv?key=k ", OK_AT("12"), "same"},
-        {"GET /kv?key=k&at=5 ", OK_AT("5"), "same"},
-        {"GET /kv?key=k&at=6 ", OK_AT("6"), "other"},
-        {"PUT /kv", "412 Precondition Failed", "{\"detail\":\"the condition does not hold\"}"},
-        OTHER_READS};
-    expect(rows, "revert k 5", 0, "conure-repl: revert: nothing to do: the value is the same\n");
-    ck_assert_uint_eq(server.requests_count, 3);
-    expect(rows, "revert k 6 --json --yes", 4,
-           NO_NOTES "conure-repl: revert: the condition does not hold (HTTP 412)\n");
-    expect(rows, "revert k 6 --at 5", 2,
-           "conure-repl: revert: use either REVISION or --at; nothing was changed\n");
-    ck_assert_uint_eq(server.requests_count, 0);
-}
-END_TEST
-
-UNIT_MAIN("revert", test_log_begins_with_the_newest_version,
+UNIT_MAIN("log and diff", test_log_begins_with_the_newest_version,
           test_log_adds_authors_to_a_pipe_only_on_request, test_log_reports_incomplete_answers,
-          test_diff_shows_what_has_changed, test_revert_writes_only_if_nobody_else_did,
-          test_revert_restores_a_deleted_key, test_revert_that_is_not_possible_changes_nothing)
+          test_diff_shows_what_has_changed, test_diff_of_a_deleted_key)

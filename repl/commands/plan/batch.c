@@ -1,0 +1,157 @@
+#include "repl/commands/plan/batch.h"
+
+#include "common/json_bytes.h"
+#include "common/text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+constexpr uint64_t NO_REVISION = INT64_MAX; /* no key has it, so this condition always fails */
+
+static void append_text(const char *text, struct buffer *into)
+{
+    buffer_append(into, text, strlen(text));
+}
+
+static void append_condition(const struct change *change, struct buffer *into)
+{
+    append_text(",{", into);
+    json_append_bytes(into, "key", change->key.bytes, change->key.length);
+    if (change->revision)
+        buffer_printf(into, ",\"revision\":%" PRIu64 "}", change->revision);
+    else
+        append_text(",\"exists\":false}", into);
+}
+
+static void append_operation(const struct change *change, struct buffer *into)
+{
+    append_text(change->kind == CHANGE_DELETE ? ",{\"delete\":{" : ",{\"put\":{", into);
+    json_append_bytes(into, "key", change->key.bytes, change->key.length);
+    if (change->kind == CHANGE_PUT) {
+        append_text(",", into);
+        json_append_bytes(into, "value", change->value.bytes, change->value.length);
+    }
+    if (change->lease)
+        buffer_printf(into, ",\"lease\":%" PRIu64, change->lease);
+    if (change->ttl_ms)
+        buffer_printf(into, ",\"ttl\":\"%" PRIu64 "ms\"", change->ttl_ms);
+    append_text("}}", into);
+}
+
+/* A tied change is a delete, for which REPL_BATCH_BYTES leaves space. */
+bool batch_add(struct batch *batch, const struct change *change)
+{
+    size_t conditions = batch->conditions.length, operations = batch->operations.length;
+    if (batch->count + 1 + change->is_tied > REPL_BATCH_KEYS)
+        return false;
+    if (!change->is_blind)
+        append_condition(change, &batch->conditions);
+    append_operation(change, &batch->operations);
+    if (!batch->awaits_tied &&
+        batch->conditions.length + batch->operations.length > REPL_BATCH_BYTES) {
+        batch->conditions.length = conditions;
+        batch->operations.length = operations;
+        if (batch->count)
+            return false;
+        batch->alone = change;
+    }
+    batch->awaits_tied = change->is_tied;
+    batch->count++;
+    return true;
+}
+
+void batch_clear(struct batch *batch)
+{
+    batch->conditions.length = batch->operations.length = 0;
+    *batch = (struct batch){.conditions = batch->conditions, .operations = batch->operations};
+}
+
+void batch_free(struct batch *batch)
+{
+    buffer_free(&batch->conditions);
+    buffer_free(&batch->operations);
+}
+
+/* Sends PUT /kv. `expected` is a status that is no failure, besides 412. */
+static int put_alone(const struct invocation *invocation, const struct change *change,
+                     long expected)
+{
+    struct error error = {""};
+    char condition[64] = "If-None-Match: *", query[48] = "";
+    if (change->revision)
+        (void)snprintf(condition, sizeof(condition), "If-Match: \"%" PRIu64 "\"", change->revision);
+    if (change->lease)
+        (void)snprintf(query, sizeof(query), "&lease=%" PRIu64, change->lease);
+    if (change->ttl_ms)
+        (void)snprintf(query, sizeof(query), "&ttl=%" PRIu64 "ms", change->ttl_ms);
+    struct client_request request = {.method = "PUT",
+                                     .path = "/kv?key=",
+                                     .operand = word_of_bytes(change->key),
+                                     .query = query,
+                                     .body = (const char *)change->value.bytes,
+                                     .body_bytes = change->value.length,
+                                     .condition = change->is_blind ? nullptr : condition,
+                                     .is_write = true};
+    enum client_result result = request_send(invocation, &request, &error);
+    long status = invocation->session->client.answer.status;
+    if (result == CLIENT_ANSWERED && (status == 412 || status == expected))
+        return EXIT_CODE_OK;
+    return request_check(invocation, &request, result, &error);
+}
+
+static void append_list(const char *begin, const struct buffer *elements, struct buffer *into)
+{
+    append_text(begin, into);
+    if (elements->length)
+        buffer_append(into, elements->bytes + 1, elements->length - 1);
+}
+
+static int transact(const struct invocation *invocation, const struct batch *batch,
+                    uint64_t *ret_revision)
+{
+    static const char holds[] = "{\"succeeded\":true,\"revision\":";
+    struct buffer body = {}, *answer = &invocation->session->client.answer.body;
+    append_list("{\"if\":[", &batch->conditions, &body);
+    append_list("],\"then\":[", &batch->operations, &body);
+    append_text("]}", &body);
+    struct client_request request = {.method = "POST",
+                                     .path = "/txn",
+                                     .body = (const char *)body.bytes,
+                                     .body_bytes = body.length,
+                                     .is_write = true};
+    int exit_code = request_run(invocation, &request);
+    buffer_free(&body);
+    if (exit_code)
+        return exit_code;
+    *buffer_reserve(answer, 1) = '\0';
+    if (strncmp((const char *)answer->bytes, holds, strlen(holds)) != 0)
+        return EXIT_PRECONDITION;
+    *ret_revision = strtoull((const char *)answer->bytes + strlen(holds), nullptr, 10);
+    return EXIT_CODE_OK;
+}
+
+int batch_write(const struct invocation *invocation, const struct batch *batch,
+                uint64_t *ret_revision)
+{
+    if (!batch->alone)
+        return transact(invocation, batch, ret_revision);
+    int exit_code = put_alone(invocation, batch->alone, 200);
+    *ret_revision = strtoull(answer_revision(invocation), nullptr, 10);
+    return !exit_code && invocation->session->client.answer.status == 412 ? EXIT_PRECONDITION
+                                                                          : exit_code;
+}
+
+int batch_check_size(const struct invocation *invocation, struct bytes key, size_t value_bytes,
+                     struct error *ret_refusal)
+{
+    const struct exchange_answer *answer = &invocation->session->client.answer;
+    uint8_t *zeros = memory_new_zeroed(value_bytes + 1, 1);
+    struct change probe = {.key = key, .value = {zeros, value_bytes}, .revision = NO_REVISION};
+    int exit_code = put_alone(invocation, &probe, 413);
+    free(zeros);
+    ret_refusal->text[0] = '\0';
+    if (!exit_code && answer->status == 413)
+        client_describe_failure(answer, ret_refusal);
+    return exit_code;
+}
