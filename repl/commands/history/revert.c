@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static const struct skip {
     const char *reason;
@@ -190,7 +191,8 @@ static int run(struct undo *undo, const char *at, bool is_key)
     else if (!at)
         return FAIL(invocation, EXIT_CODE_USAGE,
                     "name the moment with --at, for example --at 10m or --at '2026-12-01 14:00'");
-    (void)snprintf(before, sizeof(before), "%" PRIu64, revisions_first(&undo->revisions) - 1);
+    (void)snprintf(before, sizeof(before), "%" PRIu64,
+                   MAX(revisions_first(&undo->revisions), 2) - 1);
     if (!exit_code)
         exit_code = undo_find(undo, at ? at : before);
     if (!exit_code)

@@ -28,6 +28,9 @@ READS = {"--stale": "stale=true", "--at {first}": "at={first}"}
 FILTERS = {"--keys": "keys_only=true", "--search new": "search=new", "--prefix": DEFAULT}
 CONDITIONS = {"--if-exists": r"If-Match: \*", "--if-revision 1": "status 4"}
 DRY_RUN = {"--dry-run": "dry run"}
+# Lines that replace the value of {p}a or {p}user. plans.py tests --keys and --no-diff, which matter on a terminal.
+PLANS = ("copy {p}a {p}user --overwrite", "move {p}a {p}user --overwrite", "push files {p}", "revert {p}a",
+         "import a.properties --prefix {p}")
 PATTERNS = {"--glob": "out: .*{p}gone", "--deleted": "out: .*{p}gone", "--author token:root": "out: .*{p}gone"}
 LOCKS = {"--ttl 77s": "ttl=77", "--client me": "client=me"}
 
@@ -42,19 +45,23 @@ EFFECTS = {
     "delete {p} --prefix": {"--dry-run": r"\A(?!.*DELETE).*out: delete\t{p}a\n", "--yes": r"\A(?!.*GET /usage)"},
     **{f"{name} {{p}}a {{p}}b": JSON | DRY_RUN for name in ("copy", "move")},
     **{f"{name} {{p}}a {{p}}user": {"--overwrite": "status 0"} for name in ("copy", "move")},
+    **{f"{line} --dry-run": {"--exit-code": "status 6", "--diff": r"out: .*\n\+", "--keys": DEFAULT, "--no-diff": DEFAULT}
+       for line in PLANS},
     **{f"{name} {{p}} x{{p}}": {"--prefix": "status 0"} for name in ("copy", "move")},
     "scan {p}": FORMATS | READS | FILTERS | {"--limit 1": r"out: [^\n]*\nerr", "--delimiter -": "delimiter=-"},
     "watch {p}": FORMATS | {"--at {first}": "out: .*old", "--authors": "token:root", "--prefix": DEFAULT},
     "du {p}": JSON | READS | {"--since {first}": "since={first}", "--depth 2": "depth=2", "--limit 7": "limit=7",
                               "--delimiter -": "delimiter=-", "--prefix": DEFAULT},
     "export {p}": READS | FILTERS | {"--json": DEFAULT, "--at {first}": "out: .*old"},
-    "import a.env --prefix {p}": JSON | {"--dry-run": "new  +1", "--if-absent": '"exists":false',
+    "import a.env --prefix {p}": JSON | {"--dry-run": "new  +1", "--if-absent": "unchanged",
                                          "--format yaml": "status 1", "--csv": '"key":"{p}A=1"'},
     "import a.env": {"--prefix {p}": '"key":"{p}A"'},
     "import latin.env --prefix {p}": {"--encoding latin1": '"value":"ä"'},
-    "import ttl.json --prefix {p}": {"--yes": "status 0"},
-    "push files {p}": JSON | DRY_RUN | {"--delete": r"delete\t{p}user", "--exclude a": "0 written",
-                                        "--no-diff": r"update\t{p}a\n1 written"},
+    "import lease.json --prefix {p}": {"--yes": "skipped", "--assume-ttl 77s": '"ttl":"77000ms"'},
+    "import a.properties --prefix {p}": {"--delete": r'"delete":{"key":"{p}user', "--only b": "written  +1"},
+    "import two.yaml --prefix {p}": {"--document 2": '"key":"{p}second"'},
+    "push files {p}": JSON | DRY_RUN | {"--delete": r"delete\t{p}user", "--exclude a": "0 written"},
+    "push other {p} --delete": {"--yes": "status 0"},
     "pull {p} out": JSON | {"--at {first}": "at={first}", "--watch": "GET /watch",
                             "--check 'cat $CONURE_NEW/user'": "out: .*shop", "--delete": "files: a ttl user\n"},
     "pull none/ out": {"--allow-empty": "status 0"},
@@ -67,8 +74,9 @@ EFFECTS = {
     "log {p}": PATTERNS | {"--prefix": "status 0"},
     "log {p} --prefix": {"--since {first}": r"\A(?!.*{first}\t)"},
     "diff {p}a": JSON | {"--at 1": "does not exist"},
-    "revert {p}a": JSON | {"--dry-run": r"\A(?!.*PUT)", "--at 1": "DELETE"},
-    "revert {p}ttl": {"--yes": "status 0"},
+    "revert {p}a": JSON | {"--dry-run": r"\A(?!.*PUT)", "--at 1": '{"delete":',
+                           "--yes": r"\A(?!.*GET /status.*POST /txn)", "--revisions {first}": "changed later"},
+    "revert {p}ended": {"--assume-ttl 77s": '"ttl":"77000ms"'},
     "revert {p}gone* --at {first}": PATTERNS,
     "revert {p}g --at {first}": {"--prefix": "out: put\t{p}gone"},
     "revert {p}gone --at {first} --glob": ENCODINGS | {"--raw": r"out: .*new\x01"},
@@ -131,7 +139,8 @@ class Options(unittest.TestCase):
         cls.node.open("/locks/held?ttl=1h", method="POST", token=cls.token).close()
         cls.commands = re.findall(r"(?m)^  ([a-z][-a-z]+) ", shell_help("commands"))
         for name, text in (("a.env", b"A=1,2\n"), ("latin.env", b"A=\xe4\n"), ("files/a", b"file\n"),
-                           ("ttl.json", b'{"key":"a","value":"1","ttl":5}\n')):
+                           ("other/x", b""), ("a.properties", b"a=1\nb=2\n"), ("two.yaml", b"a: 1\n---\nsecond: 2\n"),
+                           ("lease.json", b'{"key":"a","value":"1","lease":5}\n')):
             (cls.node.folder / name).parent.mkdir(exist_ok=True)
             (cls.node.folder / name).write_bytes(text)
 
@@ -161,10 +170,11 @@ class Options(unittest.TestCase):
     def observe(self, line, option):
         """Runs the line below a new prefix. Returns a text with all that it does, and the values of the braces."""
         prefix, out = next(self.prefixes), self.node.folder / "out"
-        self.change(prefix, {"ttl": "old"}, ttl="1h")
+        self.change(prefix, {"ttl": "old", "ended": "old"}, ttl="1h")
         first = self.change(prefix, {"a": "old", "user": "shop", "gone": "new\x01"})
         self.change(prefix, {"ttl": "new"}, ttl="1h")
         self.change(prefix, {"a": "new\x01", "gone": None})
+        self.change(prefix, {"ended": None})
         shutil.rmtree(out, ignore_errors=True)
         out.mkdir()
         (out / "other").touch()
@@ -213,7 +223,10 @@ class Options(unittest.TestCase):
                      "delete a --dry-run", "import a.env --prefix", "token list --all", "lease show 1 --limit 1",
                      "pull a out --retries 1", "put a b --version", "get a --server :1 --data-dir .",
                      "env a --allow-empty --require-keys -- true", "log a --since 1",
-                     "log --author a --author b", "import a.env --prefix a --prefix=b"):
+                     "log --author a --author b", "import a.env --prefix a --prefix=b",
+                     "push files a --exit-code", "push files a --diff --no-diff", "import a.env --delete",
+                     "revert a --revisions 5 --at 4", "revert a --revisions 5,4", "revert a --revisions 5-",
+                     "revert a --assume-ttl 1ms"):
             with self.subTest(line), Recorder(self.node.url) as relay:
                 self.assertEqual((*self.run_line(line, relay)[:2], relay.sent), (2, "", b""))
 
@@ -225,7 +238,7 @@ class Options(unittest.TestCase):
                                      ("--json", "help", 0), ("--dry-run", "pull a out", 2),
                                      ("--dry-run", "env a -- true", 2), ("--dry-run", "backup saved", 2),
                                      ("--exclude=a", "delete b --prefix", 2), ("--exclude=a", "pull a out", 2),
-                                     ("--at=1", "env a -- true", 2), ("--no-diff", "revert a", 2)):
+                                     ("--at=1", "env a -- true", 2), ("--only=a", "delete b --prefix", 2)):
             with self.subTest(f"{option} {line}"), Recorder(self.node.url) as relay:
                 done = subprocess.run([f"{BUILD}/conure-repl", "--server", relay.url, option], input=line, text=True,
                                       capture_output=True, env={"CONURE_TOKEN": self.token})

@@ -7,13 +7,17 @@ import base64
 import contextlib
 import http.client
 import http.server
+import itertools
 import json
 import os
 import pathlib
+import pty
+import select
 import socket
 import subprocess
 import sys
 import tempfile
+import termios
 import threading
 import time
 import unittest
@@ -22,9 +26,10 @@ from subprocess import PIPE
 from support.lib.http_client import request
 from support.lib.node import Node
 from support.lib.testing import run_tests
-from support.lib.timing import wait_for
+from support.lib.timing import PATIENCE_S, wait_for
 
 MIB = 1 << 20
+QUESTION = "Go on? [y/N] "
 ODD_FILES = {b"empty": b"", b"binary": bytes(range(256)), b"a b/ c\t\n": b"no newline", b"\xff\xfe": b"\r\n",
              b"-x": b"\xef\xbb\xbf", b"%41&?#+\\\"'": b"\0", "größe".encode(): b"x\n", b"..a/.../.hidden": b"1",
              b"n" * 255: b"long"}
@@ -41,11 +46,12 @@ def notes(done):
 
 class Case(unittest.TestCase):
     """The tests of a class share a node, and each has its own prefix."""
-    flags = ()
+    flags, has_etcd = (), True
 
     @classmethod
     def setUpClass(cls):
-        cls.node = cls.enterClassContext(Node(os.environ["CONURE_BIN"], "--follower-mode=forward", *cls.flags))
+        cls.node = cls.enterClassContext(Node(os.environ["CONURE_BIN"], "--follower-mode=forward", *cls.flags,
+                                              has_etcd=cls.has_etcd))
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "conf")
@@ -98,21 +104,20 @@ class Case(unittest.TestCase):
         yield
         self.assertEqual(self.records(), before)
 
-    @contextlib.contextmanager
     def before_transaction(self, number, action):
-        """Runs the action just before the node gets the transaction with this number among those that put keys.
+        """Runs the action just before the node gets the transaction with this number."""
+        seen = itertools.count(1)
+        return self.before_each_request(lambda path: path == "/txn" and next(seen) == number and action())
 
-        Yields the list of all responses so far.
-        """
-        address, seen, responses = self.node.http, [], []
+    @contextlib.contextmanager
+    def before_each_request(self, action):
+        """Calls the action with each path. Yields the list of all responses so far."""
+        address, responses = self.node.http, []
 
         class Proxy(http.server.BaseHTTPRequestHandler):
             def forward(self):
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                if self.path == "/txn" and b'{"put"' in body:
-                    seen.append(body)
-                    if len(seen) == number:
-                        action()
+                action(self.path)
                 with contextlib.closing(http.client.HTTPConnection(address, timeout=120)) as connection:
                     headers = {name: value for name, value in self.headers.items() if name != "Host"}
                     connection.request(self.command, self.path, body or None, headers)
@@ -121,6 +126,8 @@ class Case(unittest.TestCase):
                 responses.append(content)
                 self.send_response_only(response.status)
                 self.send_header("Content-Length", len(content))
+                if response.getheader("ETag"):
+                    self.send_header("ETag", response.getheader("ETag"))
                 with contextlib.suppress(ConnectionError):
                     self.end_headers()
                     self.wfile.write(content)
@@ -136,6 +143,30 @@ class Case(unittest.TestCase):
                 self.server = address
                 proxy.shutdown()
                 thread.join()
+
+    def on_terminal(self, line, *steps, ahead=""):
+        """`ahead` is waiting when the line starts, in a session of its own as under sshd. Each step's text is typed
+        after its prompt. Returns the exit code and the output."""
+        terminal, inside = pty.openpty()
+        settings = termios.tcgetattr(inside)
+        os.write(terminal, ahead.encode())
+        child = subprocess.Popen(["setsid", "--ctty", "sh", "-c", line], stdin=inside, stdout=inside, stderr=inside,
+                                 env={"PATH": f"{self.node.build}:{os.defpath}", "HOME": self.folder,
+                                      "CONURE_SERVER": self.server, "CONURE_TOKEN": self.token})
+        os.close(inside)
+        output, seen, steps = "", 0, list(steps)
+        with open(terminal, "r+b", buffering=0) as file:
+            with contextlib.suppress(OSError):
+                while True:
+                    self.assertTrue(select.select([file], [], [], PATIENCE_S)[0], f"{line} hangs: {output}")
+                    output += file.read(65536).decode()
+                    if steps and steps[0][0] in output[seen:]:
+                        seen = len(output)
+                        file.write(steps.pop(0)[1].encode())
+                    self.assertNotIn(QUESTION, output[seen:])
+            self.assertEqual(termios.tcgetattr(terminal), settings)
+        self.assertEqual(steps, [], output)
+        return child.wait(), output
 
     def other_client(self, name, value):
         command = [f"{self.node.build}/conure-repl", "--server", self.node.http, "--timeout", "120s"]

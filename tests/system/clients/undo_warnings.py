@@ -3,23 +3,17 @@
 
 usage: CONURE_BIN=BUILD undo_warnings.py [CLASS[.TEST]]
 """
-import contextlib
 import os
-import pty
 import re
-import select
 import shlex
-import subprocess
-import termios
 
 from support.lib.node import output_of
 from support.lib.testing import run_tests
-from support.lib.timing import PATIENCE_S, wait_for
+from support.lib.timing import wait_for
 from system.clients import undo
-from system.clients.push_and_copy import notes
+from system.clients.push_and_copy import QUESTION, notes
 
 MIB = 1 << 20
-QUESTION = "Go on? [y/N] "
 
 
 class Notes(undo.Case):
@@ -84,30 +78,6 @@ class Notes(undo.Case):
 
 class SmallHistory(undo.Case):
     flags = ("--history=1MiB",)
-
-    def on_terminal(self, line, *steps, ahead=""):
-        """`ahead` is waiting when the line starts, in a session of its own as under sshd. Each step's text is typed
-        after its prompt. Returns the exit code and the output."""
-        terminal, inside = pty.openpty()
-        settings = termios.tcgetattr(inside)
-        os.write(terminal, ahead.encode())
-        child = subprocess.Popen(["setsid", "--ctty", "sh", "-c", line], stdin=inside, stdout=inside, stderr=inside,
-                                 env={"PATH": f"{self.node.build}:{os.defpath}", "HOME": self.folder,
-                                      "CONURE_SERVER": self.server, "CONURE_TOKEN": self.token})
-        os.close(inside)
-        output, seen, steps = "", 0, list(steps)
-        with open(terminal, "r+b", buffering=0) as file:
-            with contextlib.suppress(OSError):
-                while True:
-                    self.assertTrue(select.select([file], [], [], PATIENCE_S)[0], f"{line} hangs: {output}")
-                    output += file.read(65536).decode()
-                    if steps and steps[0][0] in output[seen:]:
-                        seen = len(output)
-                        file.write(steps.pop(0)[1].encode())
-                    self.assertNotIn(QUESTION, output[seen:])
-            self.assertEqual(termios.tcgetattr(terminal), settings)
-        self.assertEqual(steps, [], output)
-        return child.wait(), output
 
     def fill(self, count=3, size=MIB - 1):
         """Returns the revision before."""

@@ -10,7 +10,7 @@
 #define B "{\"key\":\"b\",\"value\":\"2\",\"revision\":6}"
 #define PAGE "{\"count\":2,\"more\":true,\"next\":\"b\",\"revision\":9}\n"
 #define LAST_PAGE "{\"count\":1,\"more\":false,\"next\":null,\"revision\":9}\n"
-#define SECOND_PAGE "GET /kv?prefix=&limit=16000&after=b&at=9 "
+#define SECOND_PAGE "GET /kv?prefix=&limit=16000&after=b&leases=true&at=9 "
 
 static void expect(const struct row *rows, const char *line, int exit_code, const char *expected)
 {
