@@ -24,12 +24,30 @@ static bool is_end_of_field(struct import_csv *csv, int byte)
     return byte == EOF || byte == '\n' || byte == '\r' || byte == csv->separator;
 }
 
-static int append(struct import_csv *csv, int byte, struct error *error)
+static int check_length(const struct import_csv *csv, struct error *error)
 {
-    *buffer_reserve(&csv->text, 1) = (uint8_t)byte;
-    return ++csv->text.length > 4 * (LIMIT_KEY_BYTES_CAP + LIMIT_VALUE_BYTES_CAP)
+    return csv->text.length > 4 * (LIMIT_KEY_BYTES_CAP + LIMIT_VALUE_BYTES_CAP)
                ? fail(csv, error, "this row is too long")
                : 0;
+}
+
+static int append(struct import_csv *csv, int byte, struct error *error)
+{
+    *buffer_extend(&csv->text, 1) = (uint8_t)byte;
+    return check_length(csv, error);
+}
+
+/* Takes the bytes up to the next one that can have a meaning, all at once. */
+static int append_ordinary(struct import_csv *csv, struct error *error)
+{
+    static const bool matters[256] = {['"'] = true, ['\\'] = true, ['\n'] = true, ['\r'] = true,
+                                      [','] = true, [';'] = true,  ['\t'] = true};
+    struct bytes ahead = text_file_ahead(csv->file);
+    size_t length = 0;
+    while (length < ahead.length && !matters[ahead.bytes[length]])
+        length++;
+    text_file_take_run(csv->file, length, &csv->text);
+    return check_length(csv, error);
 }
 
 static size_t skip_spaces(struct import_csv *csv)
@@ -49,6 +67,8 @@ static int read_text(struct import_csv *csv, bool is_quoted, struct error *error
     for (;;) {
         if (is_quoted && !is_open)
             (void)skip_spaces(csv);
+        else if (append_ordinary(csv, error))
+            return -EINVAL;
         int byte = text_file_peek(csv->file);
         if (!is_open && is_end_of_field(csv, byte))
             return 0;
@@ -163,10 +183,9 @@ static int read_filled_row(struct import_csv *csv, struct error *error)
     return code;
 }
 
-static bool is_header(struct import_csv *csv)
+static bool is_header(const struct import_csv *csv)
 {
-    csv->value_is_first = is_named(field_of(csv, 0), "value") && is_named(field_of(csv, 1), "key");
-    return csv->value_is_first ||
+    return (is_named(field_of(csv, 0), "value") && is_named(field_of(csv, 1), "key")) ||
            (is_named(field_of(csv, 0), "key") && is_named(field_of(csv, 1), "value"));
 }
 
@@ -182,16 +201,17 @@ static int begin(struct import_csv *csv, struct error *error)
     int code = read_filled_row(csv, error);
     if (!code && is_named(field_of(csv, 0), "sep=")) /* Excel */
         code = read_filled_row(csv, error);
-    if (!code && has_third_column(csv) && is_header(csv))
+    csv->has_header = !code && is_header(csv);
+    if (csv->has_header && has_third_column(csv))
         return fail(csv, error, "there are more than two columns: keep only \"key\" and \"value\"");
-    if (!code && is_header(csv)) {
+    if (csv->has_header) {
+        csv->value_is_first = is_named(field_of(csv, 0), "value");
         csv->is_padded = csv->row_is_padded;
         csv->has_begun = true;
         return read_filled_row(csv, error);
     }
-    csv->is_foreign = !csv->may_lack_header;
-    if (csv->is_foreign)
-        return fail(csv, error, "expected JSON, or CSV with the first line \"key,value\"");
+    if (!csv->may_lack_header)
+        return fail(csv, error, "expected the header \"key,value\"");
     if (!code && csv->is_ambiguous)
         return fail(csv, error,
                     "it is not clear which character separates the columns: put the line "
@@ -211,13 +231,18 @@ int import_csv_next(struct import_csv *csv, struct import_entry *ret_entry, stru
         return fail(csv, error,
                     "there are more than two columns: a value that contains the separator must be "
                     "in double quotes");
-    if (csv->row_is_padded && !csv->is_padded && !csv->spaced++)
-        csv->spaced_line = csv->line;
+    if (!csv->has_header && is_header(csv))
+        return fail(csv, error, "the header must be the first line: delete the lines above it");
     *ret_entry = (struct import_entry){.line = csv->line,
                                        .key = field_of(csv, csv->value_is_first),
                                        .value = field_of(csv, !csv->value_is_first),
                                        .has_value = true};
     return 0;
+}
+
+bool import_csv_has_kept_space(const struct import_csv *csv)
+{
+    return csv->row_is_padded && !csv->is_padded;
 }
 
 void import_csv_close(struct import_csv *csv)

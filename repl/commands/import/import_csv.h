@@ -13,13 +13,11 @@ struct import_csv {
     bool has_escapes; /* as redis-cli --csv writes them */
     bool has_begun;   /* the header was read, or the first row without one */
     bool value_is_first;
-    bool is_foreign;    /* the file was refused because it has no header */
+    bool has_header;
     char separator;     /* 0: unknown yet */
     bool is_ambiguous;  /* the first row has several possible separators */
     bool is_padded;     /* the header has a space beside its separator */
     bool row_is_padded; /* so has this row */
-    uint64_t spaced,
-        spaced_line;    /* the number of rows that have kept such a space, and the first one */
     struct buffer text; /* the fields of the row */
     size_t ends[2];     /* in `text`; further columns follow */
     unsigned count;     /* of the fields */
@@ -27,4 +25,6 @@ struct import_csv {
 };
 
 int import_csv_next(struct import_csv *csv, struct import_entry *ret_entry, struct error *error);
+/* Whether the last entry has kept a space beside its separator. */
+bool import_csv_has_kept_space(const struct import_csv *csv);
 void import_csv_close(struct import_csv *csv);

@@ -1,5 +1,5 @@
-/* The entries that `import` finds in a file: import_json.h, import_csv.h and import_document.h read
- * its formats. */
+/* The entries that `import` finds in a file: import_json.h, import_csv.h, import_document.h and
+ * import_backup.h read its formats. */
 #pragma once
 
 #include "common/json.h"
@@ -21,7 +21,13 @@ enum import_outcome { IMPORT_END = 1 };
 #define IMPORT_NOT_UTF8                                                                            \
     "this is not UTF-8: save the file in UTF-8, or name its encoding, as in --encoding ISO-8859-1"
 
+/* How many bytes of a name from the file a message shows, for "%.*s". */
+static inline int import_shown(struct json_text name)
+{
+    return name.length < 60 ? (int)name.length : 60;
+}
+
 static inline bool import_begins_with(const struct buffer *text, const char *begin)
 {
-    return text->length >= strlen(begin) && !memcmp(text->bytes, begin, strlen(begin));
+    return bytes_begin_with(buffer_bytes(text), bytes_of_text(begin));
 }

@@ -18,8 +18,6 @@ static void try_parser(const uint8_t *bytes, size_t length, import_parser *parse
     file.line = file.at = file.end = 0;
     assert(file.file);
     (void)text_file_peek(&file);
-    if (parse == import_parse_env)
-        (void)import_format_of_text(&file);
     int code = import_document_read(&document, &file, parse);
     if (!code)
         code = import_document_check_duplicates(&document);

@@ -98,7 +98,7 @@ ALLOWED = {
     "repl/commands/cluster": ["storaged/backup", *SHELL],
     "repl/commands/files": ["repl/commands/plan", *SHELL],
     "repl/commands/history": ["repl/commands/plan", *SHELL],
-    "repl/commands/import": ["repl/commands/files", "repl/commands/plan", *SHELL],
+    "repl/commands/import": ["repl/commands/files", "repl/commands/plan", "storaged/backup", "storaged/tree", *SHELL],
     "repl/commands/keys": ["repl/commands/plan", *SHELL],
     "repl/commands/locks": SHELL,
     "repl/commands/plan": SHELL,

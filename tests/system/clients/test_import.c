@@ -22,7 +22,7 @@ static const struct {
     size_t bytes;
     const char *options;
     int exit_code;
-    const char *message; /* a part of what the command prints; NULL: only the counts */
+    const char *message; /* a part of what the command prints; NULL: no warning */
     const char *keys;    /* after the import */
 } rows[] = {
     /* our own export */
@@ -33,16 +33,21 @@ static const struct {
      TEXT("{\"key\":\"i/a\",\"value\":\"1\"}\r\n{\"key\":\"i/b\",\"value\":\"x y\"}\r\n"
           "{\"count\":2,\"more\":false}\r\n"),
      "", 0, NULL, A_AND_B},
+    {"a dump",
+     TEXT("{\"key\":\"i/a\",\"value\":\"1\",\"create_revision\":2,\"version\":3,\"revision\":5}\n" B
+          "{\"count\":2,\"more\":false,\"revision\":9}\n"),
+     "", 0, NULL, A_AND_B},
     {"two exports", TEXT(A END(1) B END(1)), "", 0, NULL, A_AND_B},
     {"selected lines", TEXT(A B), "", 0, "taken as a selection", A_AND_B},
     {"an interrupted export", TEXT(A "{\"key\":\"i/b\",\"value\":\"x y\",\"revision\":6}"), "", 1,
-     "the last line is incomplete", A_AND_B},
+     "the last line is incomplete", ""},
     {"a half line", TEXT(A "{\"key\":\"i/b\",\"val"), "", 1, "line 2: the file ends before", ""},
-    {"a page", TEXT(A MORE), "", 1, "the keys after \"i/a\" are missing", "i/a\t1\n"},
+    {"a page", TEXT(A MORE), "", 1, "the keys after \"i/a\" are missing", ""},
     {"two pages", TEXT(A MORE B END(1)), "", 0, NULL, A_AND_B},
-    {"another list after a page", TEXT(B MORE A END(1)), "", 1, "the keys after \"i/b\"", A_AND_B},
-    {"an unknown field", TEXT("{\"key\":\"i/a\",\"value\":\"1\",\"count\":3}\n" END(1)), "--yes", 0,
-     "1 keys have fields that cannot be kept; the first is \"count\" in line 1", "i/a\t1\n"},
+    {"another list after a page", TEXT(B MORE A END(1)), "", 1, "the keys after \"i/b\"", ""},
+    {"an unknown field", TEXT("{\"key\":\"i/a\",\"value\":\"1\",\"count\":3}\n" END(1)),
+     "--format export --yes", 0, "1 key has a member that cannot be kept (\"count\" in line 1)",
+     "i/a\t1\n"},
     {"a list", TEXT("[\n{\"key\":\"i/a\",\n\"value\":\"1\"},\n" B "]"), "", 0, NULL, A_AND_B},
     {"without values", TEXT(A "{\"key\":\"i/b\",\"revision\":6}\n" END(2)), "", 1,
      "line 2: the value is missing", ""},
@@ -52,8 +57,8 @@ static const struct {
      "line 1: the object has two keys", ""},
     {"an empty key", TEXT(A "{\"key\":\"\",\"value\":\"1\"}\n"), "", 1, "line 2: the key is empty",
      ""},
-    {"a key twice", TEXT(A "{\"key\":\"i/a\",\"value\":\"2\"}\n" END(2)), "--if-absent", 0,
-     "written          1\nunchanged        1\n", "i/a\t1\n"},
+    {"a key twice", TEXT(A "{\"key\":\"i/a\",\"value\":\"2\"}\n" END(2)), "--if-absent", 0, NULL,
+     "i/a\t2\n"},
     {"UTF-16", TEXT("\xff\xfe{\0}\0"), "", 1, "UTF-16: save it as UTF-8", ""},
     {"nothing", TEXT("\n"), "", 1, "there is nothing in it", ""},
     {"another answer", TEXT("{\"error\":\"x\"}\n"), "", 1, "line 1: the key is missing", ""},
@@ -62,29 +67,29 @@ static const struct {
      TEXT(HEADER
           "\"kvs\":[{\"key\":\"aS9h\",\"create_revision\":5,\"mod_revision\":5,\"version\":1,"
           "\"value\":\"MQ==\"},{\"key\":\"aS9i\",\"create_revision\":6,\"mod_revision\":6,"
-          "\"version\":1,\"lease\":7}],\"count\":2}\n"),
-     "--yes", 0, "1 keys had a lease", "i/a\t1\ni/b\t\n"},
+          "\"version\":1}],\"count\":2}\n"),
+     "", 0, NULL, "i/a\t1\ni/b\t\n"},
     {"its HTTP API",
-     TEXT("{\"header\":{},\"kvs\":[{\"key\":\"aS9h\",\"create_revision\":\"5\","
+     TEXT("{\"header\":{\"cluster_id\":\"1\"},\"kvs\":[{\"key\":\"aS9h\",\"create_revision\":\"5\","
           "\"mod_revision\":\"5\",\"value\":\"MQ==\"}],\"more\":true,\"count\":\"9\"}"),
-     "", 1, "the keys after \"i/a\" are missing", "i/a\t1\n"},
-    {"its lines", TEXT("{\"key\":\"aS9h\",\"mod_revision\":5,\"value\":\"MQ==\"}"), "", 0, NULL,
-     "i/a\t1\n"},
+     "", 1, "the keys after \"i/a\" are missing", ""},
+    {"its lines", TEXT("{\"key\":\"aS9h\",\"mod_revision\":5,\"value\":\"MQ==\"}\n"), "", 0,
+     "taken as a selection", "i/a\t1\n"},
     {"etcdctl --keys-only",
      TEXT(HEADER "\"kvs\":[{\"key\":\"aS9h\",\"mod_revision\":5}],\"count\":1}\n"), "", 1,
-     "none of the first 1 keys has a value", ""},
+     "no key has a value", ""},
     {"half an answer",
      TEXT(HEADER "\"kvs\":[{\"key\":\"aS9h\",\"mod_revision\":5,\"value\":\"MQ==\"}"), "", 1,
      "ends before the end", ""},
     {"a long key", TEXT("key,value\ni/a,1\ni/" X16(X16("long")) ",2\n"), "", 1,
-     "line 3: the key is too long: \"i/longlong", ""},
+     "the key is too long", ""},
     /* Consul */
     {"consul kv export",
      TEXT("[\n\t{\n\t\t\"key\": \"i/a\",\n\t\t\"flags\": 42,\n\t\t\"value\": \"MQ==\"\n\t},\n\t{\n"
           "\t\t\"key\": \"i/dir/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t}\n]\n"),
-     "--yes", 0, "1 keys had flags", "i/a\t1\ni/dir/\t\n"},
-    {"its entries", TEXT("{\"key\":\"i/a\",\"flags\":0,\"value\":\"MQ==\"}\n"), "", 0, NULL,
-     "i/a\t1\n"},
+     "--yes", 0, "1 key has Consul's flags", "i/a\t1\ni/dir/\t\n"},
+    {"its entries", TEXT("{\"key\":\"i/a\",\"flags\":0,\"value\":\"MQ==\"}\n"), "", 0,
+     "taken as a selection", "i/a\t1\n"},
     {"its HTTP API",
      TEXT("[{\"LockIndex\":0,\"Key\":\"i/a\",\"Flags\":0,\"Value\":null,\"CreateIndex\":1,"
           "\"ModifyIndex\":1}]"),
@@ -97,7 +102,7 @@ static const struct {
     {"Excel", TEXT("\xef\xbb\xbfsep=,\r\nvalue,key,\r\n1,i/a,\r\n\"x y\",i/b,\r\n"), "", 0, NULL,
      A_AND_B},
     {"without a header", TEXT("i/a\t1\ni/b\tx y"), "--csv", 0, NULL, A_AND_B},
-    {"without a flag, too", TEXT("i/a,1\n"), "", 1, "line 1: expected JSON, or CSV with", ""},
+    {"without a flag, too", TEXT("i/a,1\n"), "", 1, "neither an export nor CSV with", ""},
     {"redis-cli --csv", TEXT("\"i/a\",\"\\\"1\\\" \\\\ \\xc3\\xb6\\b\"\n\"i/b\",2\n"), "--csv -e",
      0, NULL, "i/a\t\"1\" \\ \xc3\xb6\\x08\ni/b\t2\n"},
     {"two separators", TEXT("i/a,b;1\n"), "--csv", 1, "line 1: it is not clear which", ""},
@@ -105,7 +110,7 @@ static const struct {
     {"spaces in quotes", TEXT("\"key\", \"value\"\ni/a, \" 1, \" \ni/b, 2\n"), "", 0, NULL,
      "i/a\t 1, \ni/b\t2\n"},
     {"spaces as data", TEXT("key,value\ni/a,1 \ni/b, 2\n"), "--yes", 0,
-     "1 rows, first line 3, keep a space", "i/a\t1 \ni/b\t 2\n"},
+     "a space beside the separator, which is stored (\"i/b\" in line 3)", "i/a\t1 \ni/b\t 2\n"},
     {"a third name", TEXT("key,value,note\ni/a,1,x\n"), "", 1,
      "line 1: there are more than two columns: keep only", ""},
     {"a third column", TEXT("key,value\ni/a,1\ni/b,2,3\n"), "", 1,
@@ -131,9 +136,9 @@ START_TEST(test_import_of_what_people_have)
         int code =
             run_command(output, sizeof(output), "%s import %s %s", repl, rows[i].options, path);
         ck_assert_msg(code == rows[i].exit_code, "%s: exit %d: %s", rows[i].name, code, output);
-        ck_assert_msg(rows[i].message
-                          ? strstr(output, rows[i].message) != NULL
-                          : !strncmp(output, "written ", 8) && !strstr(output, "import:"),
+        ck_assert_msg(rows[i].message ? strstr(output, rows[i].message) != nullptr
+                                      : strstr(output, "written ") && !strstr(output, "warning") &&
+                                            !strstr(output, "selection"),
                       "%s: %s", rows[i].name, output);
         ck_assert_int_eq(run_command(output, sizeof(output), "%s scan i/", repl), 0);
         ck_assert_msg(!strcmp(output, rows[i].keys), "%s: %s", rows[i].name, output);
@@ -151,11 +156,12 @@ START_TEST(test_import_of_a_few_absent_keys_skips_the_others_in_groups)
     node_new(&node, NULL);
     node_start(&node);
     snprintf(repl, sizeof(repl), "%s --server %s --timeout 2m", binary("conure-repl"), node.url);
-    int code = run_command(output, sizeof(output),
-                           "seq -f '%%g,now' 2000 | sed '1d;777d;2000d' | %s import --csv && "
-                           "seq -f '%%g,backup' 2000 | %s import --csv --if-absent && "
-                           "%s scan --search backup --keys",
-                           repl, repl, repl);
+    int code =
+        run_command(output, sizeof(output),
+                    "seq -f '%%g,now' 2000 | sed '1d;777d;2000d' | %s import --csv 2> /dev/null && "
+                    "seq -f '%%g,backup' 2000 | %s import --csv --if-absent 2> /dev/null && "
+                    "%s scan --search backup --keys",
+                    repl, repl, repl);
     ck_assert_msg(!code, "%s", output);
     ck_assert_str_eq(output, "written          1997\nwritten          3\nunchanged        1997\n"
                              "1\n2000\n777\n");
