@@ -378,6 +378,8 @@ class Parsers(Case):
             text = "".join(f"{self.random.choice(['', ' ', '#', '!'])}k{i}.{self.text()}"
                            f"{self.random.choice('=: ')}{self.text()}\n"
                            for i in range(4))
+            if re.search(r"^[ \t]*\\\n[ \t]*[#!]", text, re.MULTILINE):
+                continue  # Java sees a comment after a line with only a backslash, but javaproperties sees a key.
             pairs = javaproperties.loads(text, object_pairs_hook=list)
             is_valid = len(dict(pairs)) == len(pairs) and "" not in dict(pairs)
             self.check(["--format=properties"], dict(pairs) if is_valid else {}, text, "" if is_valid else "the key ",
