@@ -6,6 +6,7 @@ usage: import_files.py BUILD [CLASS[.TEST] ...]
 CONURE_FILES is the number of random files that are compared with an established parser of each format.
 """
 import io
+import itertools
 import json
 import os
 import random
@@ -263,6 +264,48 @@ class Formats(Case):
         self.assertIn("env would change 1 of these variables, first JAVA_OPTS", errors)
         self.shell("import", "--format=env", "--prefix", "app", text="http_proxy=p")
         self.assertEqual(variables("--allow", "http_proxy"), {"http_proxy": "p"})
+
+
+class Documents(Case):
+    def test_empty_documents_do_not_count(self):
+        for name, separator in ("yaml", "---\n"), ("properties", "#---\n"), ("properties", "!--- \r\n"):
+            for before, between, after in itertools.product(("", separator, "# Licence\n" + separator),
+                                                            (separator, separator + "\n# c\n" + separator),
+                                                            ("", separator)):
+                text = before + between.join(f"a: {i}\nk{i}: v\n" for i in (1, 2, 3)) + after
+                line = (before + "\n\n" + between).count("\n")
+                self.check(["--format", name], {}, text,
+                           f"line {line}: a second document begins: select one with --document N, from 1 to 3", 1)
+                for i in 1, 2, 3:
+                    self.check(["--format", name, f"--document={i}"], {"a": str(i), f"k{i}": "v"}, text)
+                self.check(["--format", name, "--document=4"], {}, text, "--document 4: the file has 3 documents", 1)
+
+    def test_one_document_or_none(self):
+        for name in "yaml", "properties":
+            self.check(["--format", name, "--document=1"], {"a": "1"}, "a: 1")
+            self.check(["--format", name, "--document=2"], {}, "a: 1", "the file has 1 document,", 1)
+            self.check(["--format", name, "--document=1"], {}, "# a: 1", "the file has 0 documents", 1)
+
+    def test_separators_within_a_value(self):
+        self.check(["--format=yaml", "--document=1"], {"a": "---\n"}, "%YAML 1.1\n---\na: |\n  ---\n...\n--- {b: 1}")
+        self.check(["--format=properties", "--document=1"], {"a": "#---"}, "a=\\\n#---\n#---\nb=1")
+
+    def test_only_the_selected_document_is_checked(self):
+        for name, separator, other, message in (
+                ("yaml", "---", "a: !vault x", "the tag"), ("yaml", "---", "{a: 1, a: 2}", "the key of line"),
+                ("yaml", "---", "{a: &x 1, b: &x 2}", "the anchor"), ("yaml", "---", "a: *x", "invalid YAML"),
+                ("yaml", "---", "- a", "expected a mapping"), ("yaml", "---", "null", "expected a mapping"),
+                ("properties", "#---", "a=C:\\users", "\\u needs"), ("properties", "#---", "=1", "the key is empty")):
+            text = f"{other}\n{separator}\na: &x 1\n{separator}\n{other}\n"
+            self.check(["--format", name, "--document=2"], {"a": "1" if name == "yaml" else "&x 1"}, text)
+            self.check(["--format", name, "--document=1"], {}, text, f"line 1: {message}", 1)
+            self.check(["--format", name, "--document=3"], {}, text, f"line 5: {message}", 1)
+
+    def test_the_whole_file_must_have_the_format(self):
+        for name, text, message in (("yaml", "a: 1\n---\nb: 'x", "line 3: invalid YAML"),
+                                    ("yaml", "a: 1\n---\n" + "[" * 600, "line 3: mappings and lists are nested"),
+                                    ("properties", "a=1\n#---\n[db]", "line 3: this is a section header")):
+            self.check(["--format", name, "--document=1"], {}, text, message, 1)
 
 
 class Costs(Case):
