@@ -127,8 +127,8 @@
 /* import: a YAML mapping that merges one that merges another, and so on. More levels are refused,
  * because a mapping can merge itself. */
 #define REPL_IMPORT_MERGES_MAX 64u
-/* import: YAML's mappings and lists within each other. A key has no room for more names and slashes.
- * More levels are refused at once, because libyaml's time for each token grows with the depth. */
+/* import: YAML's mappings and lists within each other. More names and slashes do not fit in a key.
+ * Further levels are refused at once: libyaml's time for each token grows with the depth. */
 constexpr unsigned REPL_IMPORT_DEPTH_MAX = LIMIT_KEY_BYTES_CAP / 2;
 
 /* A plan: keys and bytes of one transaction, the most that a server accepts. Further keys are written
