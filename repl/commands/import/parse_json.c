@@ -11,14 +11,17 @@ struct parser {
     uint64_t line;
 };
 
-/* The text ends with a NUL. A comment without an end is none. */
+/* The text ends with a NUL. A comment without an end is none. strstr would measure the whole rest of
+ * the text for each comment under AddressSanitizer. */
 static bool skip_comment(struct json_reader *reader)
 {
     const char *at = (const char *)reader->at, *end = at;
     if (!strncmp(at, "//", 2))
         end = strchrnul(at, '\n');
-    else if (!strncmp(at, "/*", 2) && strstr(at + 2, "*/"))
-        end = strstr(at + 2, "*/") + 2;
+    else if (!strncmp(at, "/*", 2))
+        for (const char *close = at + 2; *close && end == at; close++)
+            if (close[0] == '*' && close[1] == '/')
+                end = close + 2;
     reader->at += end - at;
     return end != at;
 }
