@@ -206,8 +206,8 @@ class Formats(Case):
         self.node.expect_limits("request_size")
         self.check(["--format=env", "--prefix=p/"], {"p/" + "K" * 98: "v"}, "K" * 98 + "=v\n")
         self.check(["--format=env", "--prefix=p/"], {}, MANY["env"] + "K" * 99 + "=v\n", "line 601: ", 1)
-        self.check(["--format=env", "--prefix=p/"], {}, MANY["env"] + "K" * 1023 + "=v\n",
-                   "line 601: the key is too long", 1)
+        for part in "line 601: p/K", "K: the key is too long":
+            self.check(["--format=env", "--prefix=p/"], {}, MANY["env"] + "K" * 1023 + "=v\n", part, 1)
 
     def test_other_encodings_must_be_named(self):
         self.check(["--format", "properties"], {}, b"a=1\n\xe9=\xfc\n", "line 2: this is not UTF-8", 1)
