@@ -63,6 +63,8 @@ static const struct variable {
     {"XDG_STATE_HOME",
      "the directory whose subfolder conure/ stores the commands that you have typed (default "
      "~/.local/state)"},
+    {"TMPDIR", "the directory in which the keys of a large import, push, copy, move or revert are "
+               "sorted (default /tmp)"},
     {"NO_COLOR", "if set to any text, errors are not shown in red"},
     {"CONURE_FENCE", "the fencing token, which lock and elect pass to the program that they run"},
     {"CONURE_NEW", "the folder with the new files, which pull passes to the --check command"},

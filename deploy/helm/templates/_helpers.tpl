@@ -114,6 +114,8 @@ env:
   {{- range $key, $value := $keys }}
   - {name: CONURE_{{ upper $key }}, value: {{ quote $value }}}
   {{- end }}
+  {{- /* The shell sorts large changes in a temporary file, and the root file system is read-only. */}}
+  - {name: TMPDIR, value: /var/lib/conuredb}
   - name: CONURE_SEEDS
     valueFrom:
       configMapKeyRef: {name: {{ include "conuredb.name" . }}, key: seeds}

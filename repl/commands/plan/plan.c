@@ -24,7 +24,7 @@ int plan_check_spool(const struct plan *plan, int code)
 
 /* ---- collecting ---- */
 
-/* The numbers descend, so that the last of equal keys comes first. */
+/* Of equal keys, the one with the lowest number counts. */
 int plan_want(struct plan *plan, const struct change *wanted)
 {
     struct buffer *common = &plan->common_prefix;
@@ -37,8 +37,10 @@ int plan_want(struct plan *plan, const struct change *wanted)
            common->bytes[length] == wanted->key.bytes[length])
         length++;
     common->length = length;
-    return plan_check_spool(plan,
-                            change_spool(plan->wanted, wanted->key, ~plan->wanted_count++, wanted));
+    uint64_t number =
+        plan->invocation->options->if_absent ? plan->wanted_count : ~plan->wanted_count;
+    plan->wanted_count++;
+    return plan_check_spool(plan, change_spool(plan->wanted, wanted->key, number, wanted));
 }
 
 static int spool(struct plan *plan, uint64_t number, const struct change *change)

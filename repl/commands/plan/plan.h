@@ -48,7 +48,7 @@ static inline uint64_t plan_count(const struct plan *plan)
     return plan->created + plan->updated + plan->deleted;
 }
 
-/* Of two wanted keys with the same name, the later one counts. */
+/* Of two wanted keys with the same name, the later one counts, or with --if-absent the earlier one. */
 int plan_want(struct plan *plan, const struct change *wanted);
 /* The changes are written in the order in which they are added, but the late ones after all others.
  * `replaced_bytes` is the length of the stored value. */

@@ -20,12 +20,14 @@ else.
 """
 import argparse
 import collections
+import itertools
 import os
 import re
 import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 
 from support.lib.limit_check import LimitCheck
 from system.docs import procedures
@@ -118,6 +120,20 @@ def start_node(build, folder, flags=(), expected_limits=()):
         time.sleep(0.05)
 
 
+class Watcher:
+    """Counts the changes below a prefix of the practice node."""
+
+    def __init__(self, prefix, folder):
+        self.marker, self.folder = prefix.rstrip("/") + ".marker", folder
+        self.lines = urllib.request.urlopen(f"http://localhost:8081/watch?prefix={prefix.rstrip('/')}", timeout=60)
+
+    def count(self):
+        """Those since the last call. A key beside the prefix marks their end, so that no wait is needed."""
+        run(f"conure-repl put {self.marker} x", self.folder)
+        events = (line for line in self.lines if line.startswith(b"data: {"))
+        return len(list(itertools.takewhile(lambda line: self.marker.encode() not in line, events)))
+
+
 def is_continued(command):
     return command.endswith("\\") or ("<<'EOF'" in command and not command.endswith("\nEOF"))
 
@@ -171,6 +187,10 @@ def check(build, document, rewrite, folder, site=None, sections=None):
             elif chosen := re.fullmatch(r"without init, follow (\S+): (.*)", command or ""):
                 page = os.path.join(os.path.dirname(document), chosen[1])
                 failed += check(build, page, False, folder, site, chosen[2].split("; "))
+            elif chosen := re.fullmatch(r"a watcher follows (\S+)", command or ""):
+                watcher = Watcher(chosen[1], folder)
+            elif chosen := re.fullmatch(r"the watcher gets (\d+) events", command or ""):
+                assert (events := watcher.count()) == int(chosen[1]), f"{command}, but it got {events}"
             elif command:
                 site.cause(command)
             continue
