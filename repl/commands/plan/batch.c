@@ -73,9 +73,10 @@ void batch_free(struct batch *batch)
     buffer_free(&batch->operations);
 }
 
-/* Sends PUT /kv. `expected` is a status that is no failure, besides 412. */
+/* Sends PUT /kv. A failed condition is no failure. For a probe, neither are the statuses 413 and 507: the quota
+ * may refuse a probe although it allows the real changes. */
 static int put_alone(const struct invocation *invocation, const struct change *change,
-                     long expected)
+                     bool is_probe)
 {
     struct error error = {""};
     char condition[64] = "If-None-Match: *", query[48] = "";
@@ -95,7 +96,8 @@ static int put_alone(const struct invocation *invocation, const struct change *c
                                      .is_write = true};
     enum client_result result = request_send(invocation, &request, &error);
     long status = invocation->session->client.answer.status;
-    if (result == CLIENT_ANSWERED && (status == 412 || status == expected))
+    if (result == CLIENT_ANSWERED &&
+        (status == 412 || (is_probe && (status == 413 || status == 507))))
         return EXIT_CODE_OK;
     return request_check(invocation, &request, result, &error);
 }
@@ -136,7 +138,7 @@ int batch_write(const struct invocation *invocation, const struct batch *batch,
 {
     if (!batch->alone)
         return transact(invocation, batch, ret_revision);
-    int exit_code = put_alone(invocation, batch->alone, 200);
+    int exit_code = put_alone(invocation, batch->alone, false);
     *ret_revision = strtoull(answer_revision(invocation), nullptr, 10);
     return !exit_code && invocation->session->client.answer.status == 412 ? EXIT_PRECONDITION
                                                                           : exit_code;
@@ -148,7 +150,7 @@ int batch_check_size(const struct invocation *invocation, struct bytes key, size
     const struct exchange_answer *answer = &invocation->session->client.answer;
     uint8_t *zeros = memory_new_zeroed(value_bytes + 1, 1);
     struct change probe = {.key = key, .value = {zeros, value_bytes}, .revision = NO_REVISION};
-    int exit_code = put_alone(invocation, &probe, 413);
+    int exit_code = put_alone(invocation, &probe, true);
     free(zeros);
     ret_refusal->text[0] = '\0';
     if (!exit_code && answer->status == 413)

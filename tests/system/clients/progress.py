@@ -95,7 +95,8 @@ class Progress(unittest.TestCase):
     def test_shell(self):
         self.check([*self.repl, "backup", self.new_path()],
                    [r"\d+ of \d+ keys, [\d.]+ MB", r"\d+ of \d+ keys read from the backup"], r"/.* keys as of .*\n")
-        self.check([*self.repl, "import", self.lines], [r"\d+ keys imported"], r"(.*(selection|written).*\n)+")
+        self.check([*self.repl, "import", self.lines], [r"\d+ keys read from the file"],
+                   r"(.*(selection|written|unchanged).*\n)+")
         self.check([*self.repl, "export"], [r"\d+ keys read"], "", stdout=subprocess.DEVNULL)
         self.check([*self.repl, "scan", "a/0000", "--keys"], [r"\d+ keys read"], r"(a/0000\d\n){10}")
         before = self.node.status()["applied_index"]
@@ -174,7 +175,8 @@ class Progress(unittest.TestCase):
         self.check([STORAGED, "--check", cut], [r"\d+ of \d+ keys read from the backup"],
                    r"conure-storaged: cannot check .*\n", status=1)
         lines.write_text(self.lines.read_text() + "{broken\n")
-        self.check([*self.repl, "import", lines], [r"\d+ keys imported"], r"(conure-repl: import: .*\n)+", status=1)
+        self.check([*self.repl, "import", lines], [r"\d+ keys read from the file"], r"(conure-repl: import: .*\n)+",
+                   status=1)
 
     def test_scripts_and_short_runs_get_none(self):
         for words in [STORAGED, "--check", self.backup], [*self.repl, "import", self.lines, "--dry-run"]:
