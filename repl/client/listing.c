@@ -32,58 +32,72 @@ static void append_query(const struct listing *listing, struct buffer *into)
     buffer_append(into, "", 1);
 }
 
-static void note_first_revision(struct listing *listing)
+/* It is in the last line. 0: the page is malformed. */
+static uint64_t revision_of_page(const struct buffer *page)
 {
-    const struct buffer *page = &listing->page;
     const uint8_t *newline = page->length ? memrchr(page->bytes, '\n', page->length - 1) : nullptr;
-    size_t begin = newline ? (size_t)(newline + 1 - page->bytes) : 0;
     struct buffer line = {};
     struct record end;
-    buffer_append(&line, page->bytes + begin, page->length - begin);
-    if (record_parse((char *)line.bytes, line.length, &end))
-        listing->first_revision = end.revision;
+    if (newline)
+        buffer_append(&line, newline + 1, (size_t)(page->bytes + page->length - newline - 1));
+    else
+        buffer_append(&line, page->bytes, page->length);
+    bool is_valid = line.length && record_parse((char *)line.bytes, line.length, &end);
     buffer_free(&line);
+    return is_valid ? end.revision : 0;
 }
 
-/* If the values of a page are too large for one answer, requests a smaller page. */
-static int request_page(struct listing *listing)
+/* Whether the page must be requested in another way, which this prepares. A stale read cannot name a moment, so
+ * it goes on only while the node's revision stays the same, as in an outage. */
+static bool is_to_be_repeated(struct listing *listing, enum client_result result)
 {
     const struct exchange_answer *answer = &listing->invocation->session->client.answer;
+    long status = result == CLIENT_ANSWERED ? answer->status : 0;
+    if (result == CLIENT_FAILED && listing->page_keys > 1) { /* the answer was too large */
+        listing->page_keys = listing->page_keys > 16 ? listing->page_keys / 16 : 1;
+    } else if (status == 410 && listing->may_leave_moment && listing->at) {
+        listing->at = nullptr;
+        listing->is_one_moment = false;
+    } else if (status == 200 && listing->stale && listing->is_one_moment &&
+               listing->first_revision &&
+               revision_of_page(&answer->body) != listing->first_revision) {
+        listing->at = listing->revision;
+        listing->stale = false;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static int request_page(struct listing *listing)
+{
+    const struct buffer *body = &listing->invocation->session->client.answer.body;
     struct error error = {""};
+    struct buffer query = {};
+    struct client_request request;
+    enum client_result result;
     if (!listing->page_keys)
         listing->page_keys = page_keys_max(listing);
-    for (;;) {
-        struct buffer query = {0};
+    do {
+        query.length = 0;
         append_query(listing, &query);
-        struct client_request request = {.method = "GET",
-                                         .path = "/kv?prefix=",
-                                         .operand = listing->prefix,
-                                         .query = (const char *)query.bytes,
-                                         .at = listing->at,
-                                         .is_large = listing->page_keys == 1};
-        enum client_result result = request_send(listing->invocation, &request, &error);
-        bool too_large = result == CLIENT_FAILED && listing->page_keys > 1;
-        bool is_gone = listing->may_leave_moment && listing->at && result == CLIENT_ANSWERED &&
-                       answer->status == 410;
-        int exit_code =
-            too_large || is_gone ? 0 : request_check(listing->invocation, &request, result, &error);
-        buffer_free(&query);
-        if (is_gone) {
-            listing->at = nullptr;
-            listing->is_one_moment = false;
-            continue;
-        }
-        if (!too_large) {
-            listing->page.length = listing->next = 0;
-            buffer_append(&listing->page, answer->body.bytes, answer->body.length);
-            if (!exit_code && !listing->first_revision && listing->page.length)
-                note_first_revision(listing);
-            listing->page_begin = listing->keys;
-            listing->is_in_page = true;
-            return exit_code;
-        }
-        listing->page_keys = listing->page_keys > 16 ? listing->page_keys / 16 : 1;
-    }
+        request = (struct client_request){.method = "GET",
+                                          .path = "/kv?prefix=",
+                                          .operand = listing->prefix,
+                                          .query = (const char *)query.bytes,
+                                          .at = listing->at,
+                                          .is_large = listing->page_keys == 1};
+        result = request_send(listing->invocation, &request, &error);
+    } while (is_to_be_repeated(listing, result));
+    int exit_code = request_check(listing->invocation, &request, result, &error);
+    buffer_free(&query);
+    listing->page.length = listing->next = 0;
+    buffer_append(&listing->page, body->bytes, body->length);
+    if (!listing->first_revision)
+        listing->first_revision = revision_of_page(body);
+    listing->page_begin = listing->keys;
+    listing->is_in_page = true;
+    return exit_code;
 }
 
 /* Half of an answer is expected to be full, if the next values are as large as those of this page. */
@@ -104,7 +118,7 @@ static int end_page(struct listing *listing)
     listing->after.length = 0;
     buffer_append(&listing->after, end->next.bytes, end->next.length);
     snprintf(listing->revision, sizeof(listing->revision), "%" PRIu64, end->revision);
-    if (listing->is_one_moment || listing->at)
+    if ((listing->is_one_moment && !listing->stale) || listing->at)
         listing->at = listing->revision;
     choose_page_keys(listing);
     return listing->on_page ? listing->on_page(listing->context) : EXIT_CODE_OK;

@@ -16,6 +16,8 @@ struct scan {
     struct buffer text; /* of the page */
     bool is_export;
     struct lease_times leases; /* of an export */
+    struct listing leased;     /* a search has no leases, so its export reads them here */
+    char revision[24];
 };
 
 /* An export writes the newline of a page's last line only with the next page or the end. So if it is
@@ -32,6 +34,27 @@ static int print_page(void *context)
     return exit_code;
 }
 
+static int find_lease(struct scan *scan, uint64_t *ret_lease)
+{
+    const struct listing *listing = &scan->listing;
+    uint64_t revision = 0;
+    *ret_lease = listing->record.lease;
+    if (!scan->is_export || !listing->search || listing->keys_only)
+        return EXIT_CODE_OK;
+    if (!scan->leased.invocation) {
+        (void)snprintf(scan->revision, sizeof(scan->revision), "%" PRIu64, listing->first_revision);
+        scan->leased = (struct listing){.invocation = scan->invocation,
+                                        .prefix = listing->prefix,
+                                        .keys_only = true,
+                                        .leases = true,
+                                        .stale = listing->stale,
+                                        .at = listing->stale ? nullptr : scan->revision};
+    }
+    int exit_code = listing_seek(&scan->leased, record_key(&listing->record), &revision);
+    *ret_lease = revision ? scan->leased.record.lease : 0;
+    return exit_code;
+}
+
 /* A key that expires has its lease in its line, and the seconds that it has left, if they are known. They are not
  * known for a lease that has ended since a moment in the past, or without a leader. */
 static int append_json(struct scan *scan)
@@ -39,15 +62,19 @@ static int append_json(struct scan *scan)
     const struct options *options = scan->invocation->options;
     const struct listing *listing = &scan->listing;
     struct lease_time time = {.state = LEASE_FORBIDDEN};
-    int exit_code = listing->record.lease && !options->stale
-                        ? lease_times_find(&scan->leases, listing->record.lease, false, &time)
-                        : EXIT_CODE_OK;
-    buffer_append(&scan->text, listing->json.bytes, listing->json.length);
-    if (time.state == LEASE_LIVES || (time.state == LEASE_ENDED && !options->at)) {
-        scan->text.length -= strlen("}\n");
-        buffer_printf(&scan->text, ",\"ttl\":%" PRIu64 "}\n", (time.ttl_ms + 999) / 1000);
-    }
-    return exit_code;
+    uint64_t lease;
+    int exit_code = find_lease(scan, &lease);
+    if (!exit_code && lease && !options->stale)
+        exit_code = lease_times_find(&scan->leases, lease, false, &time);
+    if (exit_code)
+        return exit_code;
+    buffer_append(&scan->text, listing->json.bytes, listing->json.length - strlen("}\n"));
+    if (lease != listing->record.lease)
+        buffer_printf(&scan->text, ",\"lease\":%" PRIu64, lease);
+    if (time.state == LEASE_LIVES || (time.state == LEASE_ENDED && !options->at))
+        buffer_printf(&scan->text, ",\"ttl\":%" PRIu64, (time.ttl_ms + 999) / 1000);
+    buffer_append(&scan->text, "}\n", strlen("}\n"));
+    return EXIT_CODE_OK;
 }
 
 static int scan_all(struct scan *scan)
@@ -94,10 +121,11 @@ int command_scan(const struct invocation *invocation)
 int command_export(const struct invocation *invocation)
 {
     const struct options *options = invocation->options;
-    struct scan scan = {.invocation = invocation,
-                        .is_export = true,
-                        .leases.invocation = invocation,
-                        .listing = {.is_one_moment = true, .leases = !options->keys_only}};
+    struct scan scan = {
+        .invocation = invocation,
+        .is_export = true,
+        .leases.invocation = invocation,
+        .listing = {.is_one_moment = true, .leases = !options->keys_only && !options->search}};
     char at[24];
     uint64_t revision = 0;
     if (invocation->words_count > 1 && !session_is_dash(invocation, 1))
@@ -111,6 +139,7 @@ int command_export(const struct invocation *invocation)
     if (!exit_code)
         exit_code = scan_all(&scan);
     lease_times_free(&scan.leases);
+    listing_free(&scan.leased);
     if (!exit_code) {
         buffer_printf(&scan.text,
                       "{\"count\":%" PRIu64 ",\"more\":false,\"next\":null,\"revision\":%s}\n",

@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 struct run {
@@ -18,7 +19,9 @@ struct run {
     uint64_t transactions;
     size_t accepted_key, accepted_value; /* the server accepts these lengths */
     uint64_t done, sent; /* changes; the latter are those of the batch that has failed */
-    uint64_t listed;
+    uint64_t total, applied, listed;
+    struct buffer copies; /* of the changes of the batch, if raced keys are skipped */
+    bool *is_raced;       /* for each change; nullptr: none is */
     int failure;
     bool can_ask; /* the server, for the keys that conflict */
 };
@@ -29,6 +32,7 @@ static int end_batch(struct run *run)
 {
     int exit_code = run->batch.count ? run->on_batch(run) : EXIT_CODE_OK;
     batch_clear(&run->batch);
+    run->copies.length = 0;
     return exit_code;
 }
 
@@ -43,6 +47,8 @@ static int add_to_batch(void *context, const struct change *change)
             return exit_code;
         (void)batch_add(&run->batch, change);
     }
+    if (run->plan->style == PLAN_REVERT)
+        change_append(change, &run->copies);
     return run->batch.alone ? end_batch(run) : EXIT_CODE_OK;
 }
 
@@ -117,20 +123,6 @@ static int announce(struct run *run)
 
 /* ---- writing ---- */
 
-static int write_batch(struct run *run)
-{
-    struct plan *plan = run->plan;
-    uint64_t revision = 0;
-    progress_count("changes applied", run->done, plan_count(plan));
-    if (interrupt_requested)
-        return FAIL(plan->invocation, EXIT_CODE_FAILURE, "interrupted");
-    int exit_code = batch_write(plan->invocation, &run->batch, &revision);
-    *(exit_code ? &run->sent : &run->done) += run->batch.count;
-    if (!exit_code)
-        revisions_add(&plan->written, revision);
-    return exit_code == EXIT_NOT_FOUND ? EXIT_CODE_FAILURE : exit_code; /* a lease has just ended */
-}
-
 /* Whether the key has another revision now than the change expects. */
 static bool conflicts(struct run *run, const struct change *change)
 {
@@ -144,6 +136,56 @@ static bool conflicts(struct run *run, const struct change *change)
     return run->can_ask && revision != change->revision;
 }
 
+/* Fills the batch again without the keys that other clients have changed. A revert of many keys goes on without
+ * them, because a single key that is written all the time would otherwise prevent it for ever. */
+static int skip_raced(struct run *run, unsigned count)
+{
+    struct plan *plan = run->plan;
+    const uint8_t *at = run->copies.bytes;
+    bool is_alone = run->batch.alone;
+    if (!run->is_raced)
+        run->is_raced = memory_new_zeroed(run->total, sizeof(bool));
+    batch_clear(&run->batch);
+    run->can_ask = true;
+    for (bool *is_raced = run->is_raced + run->done; run->can_ask && count--; is_raced++) {
+        struct change change = change_take(&at);
+        if (*is_raced)
+            continue;
+        *is_raced = is_alone || conflicts(run, &change);
+        if (!*is_raced) {
+            (void)batch_add(&run->batch, &change);
+            continue;
+        }
+        --*plan_counter(plan, &change);
+        plan->skipped++;
+        plan->has_conflict = true;
+        change.value = bytes_of_text("changed while this command ran");
+        (void)report_line(&run->report, LINE_SKIP, &change);
+    }
+    return run->can_ask ? report_end_list(&run->report) : EXIT_CODE_FAILURE;
+}
+
+static int write_batch(struct run *run)
+{
+    struct plan *plan = run->plan;
+    uint64_t revision = 0;
+    unsigned count = run->batch.count;
+    progress_count("changes applied", run->done, run->total);
+    if (interrupt_requested)
+        return FAIL(plan->invocation, EXIT_CODE_FAILURE, "interrupted");
+    int exit_code = batch_write(plan->invocation, &run->batch, &revision);
+    while (exit_code == EXIT_PRECONDITION && plan->style == PLAN_REVERT) {
+        exit_code = skip_raced(run, count);
+        if (!exit_code && run->batch.count)
+            exit_code = batch_write(plan->invocation, &run->batch, &revision);
+    }
+    *(exit_code ? &run->sent : &run->done) += count;
+    run->applied += exit_code ? 0 : run->batch.count;
+    if (!exit_code && run->batch.count)
+        revisions_add(&plan->written, revision);
+    return exit_code == EXIT_NOT_FOUND ? EXIT_CODE_FAILURE : exit_code; /* a lease has just ended */
+}
+
 static int list_outcome(void *context, const struct change *change)
 {
     struct run *run = context;
@@ -151,7 +193,9 @@ static int list_outcome(void *context, const struct change *change)
     if (change->kind == CHANGE_SKIP)
         return EXIT_CODE_OK;
     bool was_sent = ++run->listed <= run->done + run->sent;
-    if (run->listed <= run->done)
+    if (run->is_raced && run->is_raced[run->listed - 1])
+        line = LINE_CONFLICT;
+    else if (run->listed <= run->done)
         line = change->kind == CHANGE_DELETE ? LINE_DELETED : LINE_WRITTEN;
     else if (was_sent && run->failure == EXIT_UNAVAILABLE)
         line = LINE_UNKNOWN;
@@ -174,7 +218,7 @@ static int write_all(struct run *run)
     return FAIL(run->plan->invocation, run->failure,
                 "%s%" PRIu64 " of %" PRIu64 " changes were applied%s",
                 run->failure == EXIT_PRECONDITION ? "conflict with another client: " : "",
-                run->done, plan_count(run->plan),
+                run->applied, run->total,
                 run->failure == EXIT_UNAVAILABLE ? ", and perhaps those marked \"unknown\"" : "");
 }
 
@@ -212,9 +256,11 @@ static int run_all(struct run *run)
 
 int plan_run(struct plan *plan)
 {
-    struct run run = {.plan = plan, .report.plan = plan};
+    struct run run = {.plan = plan, .report.plan = plan, .total = plan_count(plan)};
     int exit_code = run_all(&run);
     batch_free(&run.batch);
+    buffer_free(&run.copies);
+    free(run.is_raced);
     buffer_free(&run.report.text);
     return exit_code;
 }

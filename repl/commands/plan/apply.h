@@ -1,5 +1,6 @@
 /* Checks, lists and writes the changes of a plan. They are one transaction if they fit. Writing stops at the first
- * batch that fails, and then the keys are listed with their outcomes. */
+ * batch that fails, and then the keys are listed with their outcomes. Only a revert of many keys skips those that
+ * another client has just changed, and goes on. */
 #pragma once
 
 #include "repl/commands/plan/plan.h"

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "common/buffer.h"
-#include "common/sorter.h"
 
 enum change_kind : uint8_t {
     CHANGE_PUT,
@@ -22,8 +21,7 @@ struct change {
     uint64_t ttl_ms;   /* of the key's own lease; 0: none */
 };
 
-/* Copies the change into the sorter, at the place that `key` and `number` give it. */
-int change_spool(struct sorter *sorter, struct bytes key, uint64_t number,
-                 const struct change *change);
-/* The change is valid as long as the item. */
-struct change change_of_item(const struct sorter_item *item);
+/* Appends a copy of the change with its bytes. */
+void change_append(const struct change *change, struct buffer *into);
+/* Returns the copy that begins at *at, and moves past it. */
+struct change change_take(const uint8_t **at);

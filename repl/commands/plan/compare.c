@@ -107,6 +107,16 @@ static int begin_part(struct merge *merge, struct bytes prefix)
     return exit_code;
 }
 
+/* The command that undoes the plan shows this prefix, so it should not end within a name. */
+static struct bytes common_folder(const struct plan *plan)
+{
+    struct bytes prefix = buffer_bytes(&plan->common_prefix);
+    const uint8_t *slash = plan->wanted_count > 1 && prefix.length
+                               ? memrchr(prefix.bytes, '/', prefix.length)
+                               : nullptr;
+    return slash ? (struct bytes){prefix.bytes, (size_t)(slash + 1 - prefix.bytes)} : prefix;
+}
+
 /* Keys that are written without a comparison are in no part. Other keys that the token may not read are left to
  * the server's refusal. */
 static int find_part(struct merge *merge, struct change *wanted)
@@ -122,7 +132,7 @@ static int find_part(struct merge *merge, struct change *wanted)
     if (exit_code || wanted->is_blind)
         return exit_code;
     if (!prefix.length)
-        prefix = buffer_bytes(&plan->common_prefix);
+        prefix = common_folder(plan);
     return begin_part(merge, !may_read                         ? wanted->key
                              : readable.length > prefix.length ? readable
                                                                : prefix);
@@ -162,7 +172,7 @@ static int take_all(struct merge *merge)
                                                       : EXIT_CODE_OK;
     int code = plan->wanted ? sorter_rewind(plan->wanted) : SORTER_END;
     while (!exit_code && !code && !(code = sorter_next(plan->wanted, &item)))
-        exit_code = take_wanted(merge, change_of_item(&item));
+        exit_code = take_wanted(merge, change_take(&item.value.bytes));
     if (!exit_code)
         exit_code = plan_check_spool(plan, code);
     return exit_code ? exit_code : end_part(merge);
@@ -205,7 +215,7 @@ int plan_compare(const struct comparison *comparison)
     if (!exit_code && merge.extra)
         exit_code = judge_extras(&merge);
     if (!exit_code && merge.blind && !plan->refusal) {
-        plan_add_prefix(plan, buffer_bytes(&plan->common_prefix));
+        plan_add_prefix(plan, common_folder(plan));
         WARN(plan->invocation,
              "the token may not read %" PRIu64
              " of the keys, so they are written without a comparison",

@@ -24,15 +24,25 @@ int plan_check_spool(const struct plan *plan, int code)
 
 /* ---- collecting ---- */
 
+/* The change is sorted by `key`, and then by `number`. */
+static int spool(struct plan *plan, struct sorter **sorter, struct bytes key, uint64_t number,
+                 const struct change *change)
+{
+    if (!*sorter)
+        *sorter = spool_new();
+    plan->copy.length = 0;
+    change_append(change, &plan->copy);
+    return plan_check_spool(
+        plan, sorter_add(*sorter, (struct sorter_item){key, buffer_bytes(&plan->copy), number}));
+}
+
 /* Of equal keys, the one with the lowest number counts. */
 int plan_want(struct plan *plan, const struct change *wanted)
 {
     struct buffer *common = &plan->common_prefix;
     size_t length = 0;
-    if (!plan->wanted) {
-        plan->wanted = spool_new();
+    if (!plan->wanted_count)
         buffer_append(common, wanted->key.bytes, wanted->key.length);
-    }
     while (length < MIN(common->length, wanted->key.length) &&
            common->bytes[length] == wanted->key.bytes[length])
         length++;
@@ -40,14 +50,7 @@ int plan_want(struct plan *plan, const struct change *wanted)
     uint64_t number =
         plan->invocation->options->if_absent ? plan->wanted_count : ~plan->wanted_count;
     plan->wanted_count++;
-    return plan_check_spool(plan, change_spool(plan->wanted, wanted->key, number, wanted));
-}
-
-static int spool(struct plan *plan, uint64_t number, const struct change *change)
-{
-    if (!plan->changes)
-        plan->changes = spool_new();
-    return plan_check_spool(plan, change_spool(plan->changes, (struct bytes){}, number, change));
+    return spool(plan, &plan->wanted, wanted->key, number, wanted);
 }
 
 int plan_add(struct plan *plan, const struct change *change, size_t replaced_bytes, bool is_late)
@@ -66,17 +69,16 @@ int plan_add(struct plan *plan, const struct change *change, size_t replaced_byt
             buffer_append(&plan->longest_key, change->key.bytes, change->key.length);
         }
     }
-    ++*(change->kind == CHANGE_DELETE ? &plan->deleted
-        : change->revision            ? &plan->updated
-                                      : &plan->created);
+    ++*plan_counter(plan, change);
     plan->replaced.keys++;
     plan->replaced.bytes += change->key.length + replaced_bytes;
-    return spool(plan, (is_late ? LATE : 0) | plan_count(plan), change);
+    return spool(plan, &plan->changes, (struct bytes){}, (is_late ? LATE : 0) | plan_count(plan),
+                 change);
 }
 
 int plan_skip(struct plan *plan, struct bytes key, const char *reason)
 {
-    return spool(plan, SKIPPED | plan->skipped++,
+    return spool(plan, &plan->changes, (struct bytes){}, SKIPPED | plan->skipped++,
                  &(struct change){.key = key, .value = bytes_of_text(reason), .kind = CHANGE_SKIP});
 }
 
@@ -135,7 +137,7 @@ int plan_walk(struct plan *plan, int (*fn)(void *context, const struct change *c
     struct sorter_item item;
     int code = plan->changes ? sorter_rewind(plan->changes) : SORTER_END;
     while (!code && !(code = sorter_next(plan->changes, &item))) {
-        struct change change = change_of_item(&item);
+        struct change change = change_take(&item.value.bytes);
         int exit_code = fn(context, &change);
         if (exit_code)
             return exit_code;
@@ -152,6 +154,7 @@ void plan_free(struct plan *plan)
     for (unsigned i = 0; i < plan->prefixes_count; i++)
         buffer_free(&plan->prefixes[i]);
     rights_free(&plan->rights);
+    buffer_free(&plan->copy);
     buffer_free(&plan->common_prefix);
     buffer_free(&plan->longest_key);
     buffer_free(&plan->written.ranges);

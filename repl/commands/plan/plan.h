@@ -10,6 +10,7 @@
  * The functions that return an int return an exit code after an error was printed. */
 #pragma once
 
+#include "common/sorter.h"
 #include "repl/client/revisions.h"
 #include "repl/client/rights.h"
 #include "repl/client/undoable.h"
@@ -27,6 +28,7 @@ struct plan {
     struct rights rights;
 
     struct sorter *wanted, *changes;
+    struct buffer copy; /* of the change that is being added to them */
     uint64_t wanted_count;
     struct buffer common_prefix; /* of the wanted keys */
     struct buffer
@@ -46,6 +48,13 @@ struct plan {
 static inline uint64_t plan_count(const struct plan *plan)
 {
     return plan->created + plan->updated + plan->deleted;
+}
+
+static inline uint64_t *plan_counter(struct plan *plan, const struct change *change)
+{
+    return change->kind == CHANGE_DELETE ? &plan->deleted
+           : change->revision            ? &plan->updated
+                                         : &plan->created;
 }
 
 /* Of two wanted keys with the same name, the later one counts, or with --if-absent the earlier one. */

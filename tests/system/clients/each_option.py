@@ -57,7 +57,7 @@ EFFECTS = {
                                          "--format yaml": "status 1", "--csv": '"key":"{p}A=1"'},
     "import a.env": {"--prefix {p}": '"key":"{p}A"'},
     "import latin.env --prefix {p}": {"--encoding latin1": '"value":"ä"'},
-    "import lease.json --prefix {p}": {"--yes": "skipped", "--assume-ttl 77s": '"ttl":"77000ms"'},
+    "import lease.ndjson --prefix {p}": {"--yes": "skipped  +1", "--assume-ttl 77s": '"ttl":"77000ms"'},
     "import a.properties --prefix {p}": {"--delete": r'"delete":{"key":"{p}user', "--only b": "written  +1"},
     "import two.yaml --prefix {p}": {"--document 2": '"key":"{p}second"'},
     "push files {p}": JSON | DRY_RUN | {"--delete": r"delete\t{p}user", "--exclude a": "0 written"},
@@ -140,7 +140,7 @@ class Options(unittest.TestCase):
         cls.commands = re.findall(r"(?m)^  ([a-z][-a-z]+) ", shell_help("commands"))
         for name, text in (("a.env", b"A=1,2\n"), ("latin.env", b"A=\xe4\n"), ("files/a", b"file\n"),
                            ("other/x", b""), ("a.properties", b"a=1\nb=2\n"), ("two.yaml", b"a: 1\n---\nsecond: 2\n"),
-                           ("lease.json", b'{"key":"a","value":"1","lease":5}\n')):
+                           ("lease.ndjson", b'{"key":"a","value":"1","lease":5}\n')):
             (cls.node.folder / name).parent.mkdir(exist_ok=True)
             (cls.node.folder / name).write_bytes(text)
 

@@ -99,7 +99,7 @@ class Alike(Case):
                 self.assertNotIn("secret", done.stdout + done.stderr + self.undo(done).stdout)
 
     def test_a_concurrent_change_stops_the_whole_transaction(self):
-        for command in COMMANDS:
+        for command in COMMANDS[:-1]:  # undo.py tests that revert goes on without that key
             for name in "changed", "created":
                 with self.subTest(f"{command} {name}"):
                     words = self.prepare(command, self.STORED, self.WANTED)
@@ -122,7 +122,7 @@ class Alike(Case):
                                  101 if command == "import" else 1100)
                 with self.before_transaction(2, lambda: self.change("bob", {"1099": "theirs"})):
                     done = self.shell(*words, status=4)
-                self.assertRegex(done.stderr, r"[1-9]\d+ of \d+ changes were applied")
+                self.assertRegex(done.stdout + done.stderr, "written +1099|(1024|2048) of \\d+ changes were applied")
                 self.shell(*re.search(r" (revert --revisions .*)", done.stderr)[1].split())
                 self.assertEqual(self.texts(), {"0000": "old", "1099": "theirs"})
                 self.shell(*words)
@@ -206,7 +206,7 @@ class Import(Case):
         self.change("root", {"a/shared": "v"}, lease=lease)
         at = self.change("root", {"a/stays": "v"})
         reader = self.node.shell("token", "create", "reader", "--read", "")
-        for token, options in (reader, []), (self.token, [f"--at={at}"]), (self.token, []):
+        for token, options in (reader, []), (self.token, [f"--at={at}"]), (self.token, ["--search=v"]):
             self.token = token
             export = self.shell("export", self.prefix + "a/", *options).stdout.replace("/a/", "/b/")
             self.token = self.tokens["root"]
@@ -229,6 +229,14 @@ class Import(Case):
         self.put_file(text, "--assume-ttl=1h")
         self.assertEqual(self.ttls(), {"session": 3600})
         self.put_file(text, "--dry-run", "--exit-code")
+
+    def test_a_stale_export_of_several_pages(self):
+        self.change("root", {f"{i:04}": "v" for i in range(1500)}, ttl="1h")
+        for options in [], ["--search=v"]:
+            self.assertEqual(self.shell("export", self.prefix, "--stale", *options).stdout.count('"lease":'), 1500)
+        with self.before_each_request(lambda _: self.change("bob", {"new" + os.urandom(4).hex(): "v"})):
+            *lines, end = map(json.loads, self.shell("export", self.prefix, "--stale").stdout.splitlines())
+        self.assertEqual((len(lines), max(line["revision"] for line in lines)), (1501, end["revision"]))
 
     def test_many_leases_take_few_requests(self):
         self.change("root", {f"{i * 7919 % 2500}": "v" for i in range(2500)}, ttl="1h")

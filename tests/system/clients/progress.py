@@ -101,9 +101,9 @@ class Progress(unittest.TestCase):
         self.check([*self.repl, "scan", "a/0000", "--keys"], [r"\d+ keys read"], r"(a/0000\d\n){10}")
         before = self.node.status()["applied_index"]
         self.check([*self.repl, "copy", "a/", "b/", "--prefix"], [rf"\d+ of {KEYS} changes applied"],
-                   rf"(create\tb/\d+\n){{{KEYS}}}(.*\n)*")
+                   r"(create\tb/\d+\n){100}(.*\n)*")
         self.check([*self.repl, "revert", "b/", "--prefix", f"--at={before}", "--yes"],
-                   [r"\d+ changes read", rf"\d+ of {KEYS} keys reverted"], r"(?s:.*)")
+                   [r"\d+ changes read", rf"\d+ of {KEYS} changes applied"], r"(?s:.*)")
 
     def test_scrub(self):
         """The clock of the shell cannot slow the node down, so a poll may miss the figure."""

@@ -152,7 +152,7 @@ static const struct {
     {"put conf \"a\nB\nc\n\"", 0, "OK\n"},
     {"log conf | cut -f 3-", 0, "put\ta\\x0aB\\x0ac\\x0a\nput\ta\\x0ab\\x0ac\\x0a\n"},
     {"diff conf | tail -n +4", 0, " a\n-b\n+B\n c\n"},
-    {"revert conf | tail -n +4", 0, " a\n-B\n+b\n c\nOK\n"},
+    {"revert conf --diff | tail -n +5", 0, " a\n-B\n+b\n c\nOK\n"},
     {"get conf", 0, "a\nb\nc\n"},
     {"revert conf 1 --json | cut -c 1-11", 0, "{\"ok\":true,\n"}, /* it did not exist then */
     {"get conf", 3, "conure-repl: get: no such key (HTTP 404)\n"},
@@ -210,9 +210,10 @@ START_TEST(test_history_of_a_time)
     check_script("R scan n/ --limit 1 --at \"$(cat $T)\"; R scan n/", "n/1\tx\nn/2\tx\n");
     check_script("R diff k --at \"$(cat $T)\" | tail -n +4", " a\n-b\n+B\n");
     check_script("R diff k \"$(cat $T)\" | tail -n +4", " a\n-b\n+B\n");
-    check_script("R revert k --dry-run --at \"$(cat $T)\" | tail -n +4; R get k",
+    check_script("R revert k --dry-run --diff --at \"$(cat $T)\" | tail -n +5; R get k",
                  " a\n-B\n+b\na\nB\n");
-    check_script("R revert k --at \"$(cat $T)\" | tail -n +4; R get k", " a\n-B\n+b\nOK\na\nb\n");
+    check_script("R revert k --diff --at \"$(cat $T)\" | tail -n +5; R get k",
+                 " a\n-B\n+b\nOK\na\nb\n");
     ck_assert_int_eq(run_command(time, sizeof(time),
                                  "sed 's/ /T/;s/$/%%2B05:30/' %s/time | tr -d '\\n'",
                                  cluster.nodes[0].folder),
@@ -258,17 +259,18 @@ START_TEST(test_history_restores_a_folder)
         "OK\nOK\nOK\nOK\nOK\ndeleted\nOK\nOK\nOK\n");
     check_script(
         "R revert --prefix f/ --at \"$(cat $T)\" --dry-run | cut -f 1 | sort | uniq -c; R scan f/",
-        "      1 delete\n   3004 put\nf/7\tnew\nf/created\t1\n");
+        "      1 delete\n   3004 put\n      1 skip\nf/7\tnew\nf/created\t1\n");
     check_script("R revert --prefix f/ --at \"$(cat $T)\" | tail -n 3; R get g",
                  "written          3004\ndeleted          1\n"
-                 "skipped          0 (changed by others in the meantime)\n2");
+                 "skipped          1\n2");
     check_script("values() { sed '$d; s/,\"revision.*//' $1; }\n"
                  "R export f/ > $T.after; values $T.before > $T.1; values $T.after | cmp - $T.1",
                  "");
     check_script(
         "R revert --prefix f/ --at \"$(cat $T)\" > $T.said 2>&1 && sed 's/\".* means revision "
         ".*/MOMENT/' $T.said",
-        "conure-repl: revert: MOMENT\nconure-repl: revert: nothing to do: the keys are the same\n");
+        "conure-repl: revert: MOMENT\nskip\tf/session\tit has expired\nconure-repl: revert: "
+        "nothing to do: only skipped keys remain\n");
     cluster_free(&cluster);
 }
 END_TEST

@@ -58,6 +58,8 @@ static const struct {
     {"an empty key", TEXT(A "{\"key\":\"\",\"value\":\"1\"}\n"), "", 1, "line 2: the key is empty",
      ""},
     {"a key twice", TEXT(A "{\"key\":\"i/a\",\"value\":\"2\"}\n" END(2)), "--if-absent", 0, NULL,
+     "i/a\t1\n"},
+    {"its last value", TEXT(A "{\"key\":\"i/a\",\"value\":\"2\"}\n" END(2)), "", 0, NULL,
      "i/a\t2\n"},
     {"UTF-16", TEXT("\xff\xfe{\0}\0"), "", 1, "UTF-16: save it as UTF-8", ""},
     {"nothing", TEXT("\n"), "", 1, "there is nothing in it", ""},

@@ -175,6 +175,16 @@ class Revert(Case):
         self.assertEqual(done.stdout.count("a lock or an election"), 2)
         self.assertEqual(self.texts(), {"color": "good", f"lock/{second:x}": ""})
 
+    def test_keys_that_are_written_all_the_time(self):
+        at = self.change("alice", dict.fromkeys("abc", "old"))
+        self.change("alice", dict.fromkeys("abc", "new"))
+        busy = iter("ab")
+        with self.before_each_request(lambda path: path == "/txn" and self.change("bob", {next(busy, "b"): "bob"})):
+            self.assertEqual(len(self.outcomes(self.revert("*", at, "--glob", status=4), "skip")), 2)
+            self.assertEqual(self.texts(), {"a": "bob", "b": "bob", "c": "old"})
+            self.assertEqual(len(self.outcomes(self.revert("b", at, "--prefix", status=4), "skip")), 1)
+        self.assertEqual(self.texts(), {"a": "bob", "b": "bob", "c": "old"})
+
     def test_key(self):
         key = self.prefix + "k"
         self.shell("revert", key, status=3)
@@ -218,9 +228,8 @@ class Revert(Case):
         self.assertEqual(list(self.texts()), list(keys)[:1024])
         with self.before_transaction(1, lambda: self.change("bob", {"z/1099": "bob", "a/1099": "bob"})):
             done = self.revert("z/ a/", at, "--deleted", status=4)
-        self.assertEqual(self.outcomes(done, "conflict"), ["z/1099"])
-        done = self.revert("z/ a/", at, "--deleted", status=4)
-        self.assertEqual(self.outcomes(done, "skip"), [f"{each}/1099\tchanged later by token:bob" for each in "za"])
+        self.assertEqual(self.outcomes(done, "skip"), [f"{each}/1099\tchanged while this command ran" for each in "za"])
+        self.assertIn("written          1174\ndeleted          0\nskipped          2\n", done.stdout)
         self.assertEqual(self.texts(), keys | {"z/1099": "bob", "a/1099": "bob"})
 
     def test_mistakes_change_nothing(self):
