@@ -45,8 +45,8 @@ EFFECTS = {
     "delete {p} --prefix": {"--dry-run": r"\A(?!.*DELETE).*out: delete\t{p}a\n", "--yes": r"\A(?!.*GET /usage)"},
     **{f"{name} {{p}}a {{p}}b": JSON | DRY_RUN for name in ("copy", "move")},
     **{f"{name} {{p}}a {{p}}user": {"--overwrite": "status 0"} for name in ("copy", "move")},
-    **{f"{line} --dry-run": {"--exit-code": "status 6", "--diff": r"out: .*\n\+", "--keys": DEFAULT, "--no-diff": DEFAULT}
-       for line in PLANS},
+    **{f"{line} --dry-run": {"--exit-code": "status 6", "--diff": r"out: .*\n\+", "--keys": DEFAULT,
+                             "--no-diff": DEFAULT} for line in PLANS},
     **{f"{name} {{p}} x{{p}}": {"--prefix": "status 0"} for name in ("copy", "move")},
     "scan {p}": FORMATS | READS | FILTERS | {"--limit 1": r"out: [^\n]*\nerr", "--delimiter -": "delimiter=-"},
     "watch {p}": FORMATS | {"--at {first}": "out: .*old", "--authors": "token:root", "--prefix": DEFAULT},

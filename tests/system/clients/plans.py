@@ -162,7 +162,8 @@ class Undo(Case):
         self.assertEqual((result["written"], result["revision"]), (1, self.records()[b"a"]["revision"]))
         self.assertLess(result["revision_before"], result["revision"])
         self.assertEqual(result["undo"],
-                         f"conure-repl --server {self.server} revert --revisions {result['revision']} --prefix {self.prefix}")
+                         f"conure-repl --server {self.server} revert --revisions {result['revision']} "
+                         f"--prefix {self.prefix}")
         output = self.on_terminal("conure-repl", ("> ", f"copy {self.prefix}a 'a b'\n"), ("written", "exit\n"))[1]
         self.assertRegex(output, r"run: revert --revisions \d+ --prefix 'a b'")
 
@@ -188,7 +189,8 @@ class Import(Case):
     def test_a_wrong_file_deletes_nothing(self):
         self.put("a", "1")
         with self.unchanged():
-            self.assertIn("the file is empty", self.put_file("{}", "--format=json", "--delete", "--yes", status=1).stderr)
+            self.assertIn("the file is empty",
+                          self.put_file("{}", "--format=json", "--delete", "--yes", status=1).stderr)
             self.assertIn("would delete all", self.put_file("key,value\nb,1\n", "--delete", status=1).stderr)
             self.shell("import", "--delete", "--prefix=", stdin="key,value\nb,1\n", status=2)
 
@@ -249,7 +251,8 @@ class Import(Case):
         self.change("root", {f"{i:05}": "v" for i in range(40_000)})
         wanted = {f"{self.prefix}{i:05}": "v" if i % 3 else "new" for i in range(0, 40_000, 5000)}
         with self.before_transaction(0, None) as responses:
-            self.assertEqual(self.shell("import", stdin=csv_of(wanted)).stdout, "written          3\nunchanged        5\n")
+            self.assertEqual(self.shell("import", stdin=csv_of(wanted)).stdout,
+                             "written          3\nunchanged        5\n")
         self.assertLess(sum(response.count(b"\n") for response in responses), 5000)
         self.assertIn("lacks: at least 1000;", self.put_file("key,value\n39999,v\n").stderr)
 
@@ -306,7 +309,8 @@ class Random(Case):
 
     def keys(self, count):
         def text(shortest):
-            return b"".join(self.random.choices(self.PIECES, k=self.random.randint(shortest, 1 + count.bit_length() // 2)))
+            length = self.random.randint(shortest, 1 + count.bit_length() // 2)
+            return b"".join(self.random.choices(self.PIECES, k=length))
         return {text(1): self.random.choice([b"", b"v", text(0)]) for _ in range(count)}
 
     def export_of(self, keys):
