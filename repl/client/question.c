@@ -3,6 +3,7 @@
 #include "common/progress.h"
 
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -19,10 +20,24 @@ static bool can_ask(void)
            !poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0);
 }
 
+/* Prints the question. Ctrl-C must end the wait even if it arrives before that begins. */
+static bool await_answer(void)
+{
+    sigset_t interrupt, former;
+    (void)sigemptyset(&interrupt);
+    (void)sigaddset(&interrupt, SIGINT);
+    (void)pthread_sigmask(SIG_BLOCK, &interrupt, &former);
+    (void)fputs("Go on? [y/N] ", stderr);
+    int ready = ppoll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, nullptr, &former);
+    (void)pthread_sigmask(SIG_SETMASK, &former, nullptr);
+    return ready > 0;
+}
+
 static bool answer_is_yes(void)
 {
     char answer[TERMINAL_LINE_BYTES + 1] = "";
-    if (read(STDIN_FILENO, answer, TERMINAL_LINE_BYTES) <= 0 || !strchr(answer, '\n'))
+    if (!await_answer() || read(STDIN_FILENO, answer, TERMINAL_LINE_BYTES) <= 0 ||
+        !strchr(answer, '\n'))
         (void)fputc('\n', stderr);
     answer[strcspn(answer, "\r\n")] = '\0';
     return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
@@ -40,6 +55,5 @@ int question_ask(const struct invocation *invocation)
     if (!can_ask())
         return FAIL(invocation, EXIT_CODE_FAILURE, "refused; to go on anyway, add --yes");
     progress_end();
-    (void)fputs("Go on? [y/N] ", stderr);
     return answer_is_yes() ? EXIT_CODE_OK : FAIL(invocation, EXIT_CODE_FAILURE, "cancelled");
 }
