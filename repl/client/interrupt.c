@@ -1,6 +1,7 @@
 #include "repl/client/interrupt.h"
 
 #include <stddef.h>
+#include <time.h>
 #include <unistd.h>
 
 static const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
@@ -17,6 +18,15 @@ static void on_signal(int signal_number)
     interrupt_requested = 1;
 }
 
+static void on_deferred_signal(int signal_number)
+{
+    static volatile time_t first;
+    if (!caught)
+        first = time(nullptr);
+    caught = signal_number;
+    interrupt_requested = time(nullptr) > first + 1;
+}
+
 static void end_process(int signal_number)
 {
     _exit(128 + signal_number);
@@ -30,15 +40,29 @@ void interrupt_start(void)
 }
 
 /* Signals that are ignored remain so, for example after nohup. */
-void interrupt_catch(void)
+static void catch_with(struct sigaction action)
 {
-    struct sigaction action = {.sa_handler = on_signal}; /* no SA_RESTART */
     caught = 0;
     for (unsigned i = 0; i < SIGNALS; i++) {
         (void)sigaction(signals[i], &action, &former[i]);
         if (former[i].sa_handler == SIG_IGN)
             (void)sigaction(signals[i], &former[i], NULL);
     }
+}
+
+void interrupt_catch(void)
+{
+    catch_with((struct sigaction){.sa_handler = on_signal}); /* no SA_RESTART */
+}
+
+void interrupt_defer(void)
+{
+    catch_with((struct sigaction){.sa_handler = on_deferred_signal, .sa_flags = SA_RESTART});
+}
+
+bool interrupt_has_arrived(void)
+{
+    return caught;
 }
 
 int interrupt_release(void)

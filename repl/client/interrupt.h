@@ -11,5 +11,9 @@ extern volatile sig_atomic_t interrupt_requested;
 void interrupt_start(void);
 /* From here to interrupt_release, the signals that end a process only set interrupt_requested. */
 void interrupt_catch(void);
+/* The same, but the current request goes on, so that its outcome is known. Only a signal that follows the first one
+ * after more than a second sets interrupt_requested; some programs send a signal twice at once. */
+void interrupt_defer(void);
+bool interrupt_has_arrived(void);
 /* Returns the last signal that has arrived, or 0. */
 int interrupt_release(void);

@@ -55,7 +55,9 @@ static bool is_to_be_repeated(struct listing *listing, enum client_result result
     long status = result == CLIENT_ANSWERED ? answer->status : 0;
     if (result == CLIENT_FAILED && listing->page_keys > 1) { /* the answer was too large */
         listing->page_keys = listing->page_keys > 16 ? listing->page_keys / 16 : 1;
-    } else if (status == 410 && listing->may_leave_moment && listing->at) {
+    } else if ((status == 410 || result == CLIENT_UNAVAILABLE) && listing->may_leave_moment &&
+               listing->at) {
+        /* An answer breaks off if the history loses the moment while it is being sent. */
         listing->at = nullptr;
         listing->is_one_moment = false;
     } else if (status == 200 && listing->stale && listing->is_one_moment &&

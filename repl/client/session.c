@@ -26,12 +26,12 @@ bool session_is_dash(const struct invocation *invocation, unsigned i)
 }
 
 /* Escapes control characters, because the text may come from a server. */
-static void print_error(const struct session *session, const char *text)
+static void print_error(const char *text, bool is_red)
 {
     struct buffer line = {0};
-    buffer_printf(&line, "%s", session->display.error_in_colour ? "\033[31m" : "");
+    buffer_printf(&line, "%s", is_red ? "\033[31m" : "");
     display_append_escaped_for(fileno(stderr), text, strlen(text), false, &line);
-    buffer_printf(&line, "%s\n", session->display.error_in_colour ? "\033[0m" : "");
+    buffer_printf(&line, "%s\n", is_red ? "\033[0m" : "");
     progress_end();
     (void)fflush(stdout);
     (void)!fwrite(line.bytes, 1, line.length, stderr);
@@ -54,7 +54,8 @@ int session_fail(const struct session *session, const char *command, int exit_co
         buffer_printf(&text, "conure-repl: ");
     buffer_printf(&text, "%s%s%s%c", command ? command : "", command ? ": " : "", message, '\0');
     if (!session->is_muted)
-        print_error(session, (const char *)text.bytes);
+        print_error((const char *)text.bytes,
+                    session->display.error_in_colour && (exit_code || strstr(format, "warning: ")));
     buffer_free(&text);
     free(message);
     return exit_code;

@@ -22,7 +22,7 @@ static const struct skip {
     [UNDO_LEASE_ENDED] = {"its lease has ended"},
     [UNDO_TTL_LOST] = {"it had a TTL", .is_conflict = true},
     [UNDO_LEASE_FORBIDDEN] = {"the token may not use its lease", .is_conflict = true},
-    [UNDO_ETCD_LOCK] = {"it belongs to a lock or an election of an etcd client"},
+    [UNDO_ETCD_LOCK] = {PLAN_ETCD_LOCK},
     [UNDO_NOT_DELETED] = {"not deleted, but changed by ", .names_author = true},
     [UNDO_CREATED_LATER] = {"created after the moment, and deleted by ", .names_author = true},
     [UNDO_OVERTAKEN] = {"changed later by ", .names_author = true, .is_conflict = true},

@@ -179,12 +179,17 @@ static int find_revisions(struct changes *changes, const char *at, struct moment
     int exit_code = changes_find_revision(invocation, changes->prefix, NULL, &changes->until, NULL);
     if (exit_code)
         return exit_code;
-    if (moment_parse(at, ret_moment) && ret_moment->kind == MOMENT_REVISION &&
-        ret_moment->value > changes->until)
+    bool is_revision =
+        moment_parse(at, ret_moment) && ret_moment->kind == MOMENT_REVISION && ret_moment->value;
+    if (is_revision && ret_moment->value > changes->until)
         return FAIL(invocation, EXIT_UNAVAILABLE,
                     "revision %s is in the future: the current one is %" PRIu64, at,
                     changes->until);
-    exit_code = changes_find_revision(invocation, changes->prefix, at, &changes->after, &oldest);
+    if (is_revision) /* a read at this revision would go through all changes since */
+        changes->after = ret_moment->value;
+    else
+        exit_code =
+            changes_find_revision(invocation, changes->prefix, at, &changes->after, &oldest);
     if (oldest)
         return FAIL(
             invocation, EXIT_CODE_FAILURE,

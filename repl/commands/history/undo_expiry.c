@@ -2,24 +2,13 @@
 
 #include "repl/client/lease_times.h"
 #include "repl/client/listing.h"
-
-#include <inttypes.h>
-#include <stdio.h>
+#include "repl/commands/plan/plan.h"
 
 /* The expiry of the key's current version. */
 struct present {
     uint64_t lease; /* 0: none */
     bool is_own;
 };
-
-/* The clients of etcd name such a key after its lease. Writing or deleting it would take or release their lock. */
-static bool is_etcd_lock(const struct buffer *key, uint64_t lease)
-{
-    char end[24];
-    size_t length = (size_t)snprintf(end, sizeof(end), "/%" PRIx64, lease);
-    return lease && key->length >= length &&
-           !memcmp(key->bytes + key->length - length, end, length);
-}
 
 static int restore_expiry(struct lease_times *leases, struct undo_key *key, struct present now)
 {
@@ -49,7 +38,7 @@ static int judge(struct lease_times *leases, struct undo_key *key, struct presen
         key->verdict =
             now.lease == key->lease || (key->had_own_ttl && now.lease) ? UNDO_DONE : UNDO_WRITE;
     if (key->verdict == UNDO_WRITE &&
-        is_etcd_lock(&key->key, key->is_delete ? now.lease : key->lease))
+        plan_is_etcd_lock(buffer_bytes(&key->key), key->is_delete ? now.lease : key->lease))
         key->verdict = UNDO_ETCD_LOCK;
     int exit_code =
         key->verdict == UNDO_WRITE && key->lease ? restore_expiry(leases, key, now) : EXIT_CODE_OK;

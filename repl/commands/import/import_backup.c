@@ -19,7 +19,7 @@ struct backup {
     struct bytes only;
     struct sorter *by_lease; /* lease -> its time to live, then each of its keys */
     struct sorter *by_key;   /* key -> its time to live if it has one, then its value */
-    uint64_t ttl_ms;         /* of the last ITEM_TTL */
+    uint64_t ttl_ms, lease;  /* of the last ITEM_TTL */
     int (*fn)(void *context, const struct import_entry *entry);
     void *context;
     struct error *error;
@@ -53,14 +53,16 @@ static int take_record(void *context, const struct tree_record *record)
 static int join_lease(void *context, const struct sorter_item *item)
 {
     struct backup *backup = context;
-    uint8_t ttl[8];
+    uint8_t expiry[16]; /* the time to live, then the lease as in the name of an 'L' */
     if (item->number == ITEM_TTL) {
         backup->ttl_ms = wire_load_u64(item->value.bytes);
         return 0;
     }
     /* A lease that is just ending has less than a client may choose. */
-    wire_store_u64(ttl, MAX(backup->ttl_ms, LIMIT_TTL_MS_MIN));
-    return sorter_add(backup->by_key, (struct sorter_item){item->value, {ttl, 8}, ITEM_TTL});
+    wire_store_u64(expiry, MAX(backup->ttl_ms, LIMIT_TTL_MS_MIN));
+    memcpy(expiry + 8, item->key.bytes, 8);
+    return sorter_add(backup->by_key,
+                      (struct sorter_item){item->value, {expiry, sizeof(expiry)}, ITEM_TTL});
 }
 
 static int pass_on_key(void *context, const struct sorter_item *item)
@@ -70,7 +72,9 @@ static int pass_on_key(void *context, const struct sorter_item *item)
                                  .value = {item->value.bytes, item->value.length},
                                  .has_value = true,
                                  .expires = backup->ttl_ms > 0,
-                                 .ttl_ms = backup->ttl_ms};
+                                 .ttl_ms = backup->ttl_ms,
+                                 .lease = backup->lease};
+    backup->lease = item->number == ITEM_TTL ? be64toh(wire_load_u64(item->value.bytes + 8)) : 0;
     backup->ttl_ms = item->number == ITEM_TTL ? wire_load_u64(item->value.bytes) : 0;
     return item->number == ITEM_KEY ? backup->fn(backup->context, &entry) : 0;
 }

@@ -13,6 +13,7 @@ struct import_entry {
     bool has_value;              /* false: this format leaves out empty values */
     bool expires;                /* the key had a TTL or a lease */
     uint64_t ttl_ms;             /* the time that it had left; 0: the file does not say */
+    uint64_t lease;              /* its id; 0: the file does not say */
 };
 
 /* What the readers return besides 0, which is an entry, and -EINVAL with the reason. */

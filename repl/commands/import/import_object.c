@@ -2,6 +2,7 @@
 
 #include "common/base64.h"
 #include "common/config/config.h"
+#include "common/text.h"
 
 /* What a member means. Each role is a bit. */
 enum role : unsigned {
@@ -170,6 +171,9 @@ static const char *take_value(struct reading *reading, unsigned roles, struct js
         return "\"ttl\" must be a duration from 1s to 8784h (366 days), such as 30 or \"30s\"";
     else if (value.length && !json_text_is(&value, "0") && !json_text_is(&value, "false"))
         reading->filled |= roles;
+    if (roles & LEASE &&
+        !text_read_number((const char *)value.bytes, value.length, &object->entry.lease))
+        object->entry.lease = 0;
     return nullptr;
 }
 

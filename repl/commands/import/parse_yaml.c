@@ -83,18 +83,20 @@ static bool is_tag(const yaml_char_t *tag, const char *names)
 }
 
 /* With any other tag, such as !vault or !!binary, the text is not the value. */
+/* The errors do not show a tag or an anchor, because it may be a password that lacks its quotes. */
 static int take_anchor_and_tag(struct parser *parser, const struct node *node,
                                const yaml_char_t *anchor, const yaml_char_t *tag)
 {
     if (tag && strcmp((const char *)tag, "!") != 0 &&
         !is_tag(tag, "map seq str int float bool null timestamp") &&
         !(node->is_merge && is_tag(tag, "merge")))
-        return import_document_fail(parser->document, node->line,
-                                    "the tag %.60s is not supported: write the value itself", tag);
+        return import_document_fail(
+            parser->document, node->line,
+            "this tag is not supported: write the value itself, in quotes if it begins with !");
     if (anchor && !import_document_add_label(parser->document, bytes_of_text((const char *)anchor),
                                              count_nodes(parser) - 1))
         return import_document_fail(parser->document, node->line,
-                                    "the anchor &%.60s occurs again: rename it", anchor);
+                                    "this anchor occurs again: rename it");
     return 0;
 }
 
@@ -129,8 +131,9 @@ static int keep_node(struct parser *parser)
                                    data->sequence_start.tag);
     const char *name = (const char *)data->alias.anchor;
     if (!import_document_find_label(parser->document, bytes_of_text(name), &anchor))
-        return import_document_fail(parser->document, node->line,
-                                    "invalid YAML: found undefined alias *%.60s", name);
+        return import_document_fail(
+            parser->document, node->line,
+            "invalid YAML: found undefined alias; a value that begins with * needs quotes");
     node->to_anchor = place - anchor;
     return 0;
 }

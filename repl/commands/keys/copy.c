@@ -10,6 +10,7 @@
 
 #include <ctype.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct copy {
     struct plan plan;
@@ -34,12 +35,16 @@ static int want_copy(struct copy *copy, const struct record *source)
                             .value = record_value(source),
                             .revision = source->revision};
     struct lease_time time = {};
+    if (plan_is_etcd_lock(record_key(source), source->lease))
+        return plan_skip(&copy->plan, record_key(source), PLAN_ETCD_LOCK);
     bool is_own = record_is_own_lease(source->lease, source->revision);
     int exit_code = source->lease ? lease_times_find(&copy->leases, source->lease, !is_own, &time)
                                   : EXIT_CODE_OK;
     if (exit_code)
         return exit_code;
     *(is_own ? &wanted.ttl_ms : &wanted.lease) = is_own ? time.ttl_ms : source->lease;
+    if (copy->is_move)
+        copy->plan.lost_ttl_ms = MAX(copy->plan.lost_ttl_ms, wanted.ttl_ms);
     if (time.state == LEASE_ENDED)
         plan_report(&copy->plan, EXIT_PRECONDITION, record_key(source),
                     "the key has just expired or changed: try again");
@@ -64,6 +69,8 @@ static int on_target(void *context, const struct change *wanted, const struct re
     if (stored && !options->overwrite && !(is_same && options->prefix))
         plan_refuse(&copy->plan, EXIT_PRECONDITION, wanted,
                     "the key exists; --overwrite replaces it");
+    else if (stored && stored->lease && !wanted->lease && !wanted->ttl_ms)
+        plan_refuse(&copy->plan, EXIT_CODE_FAILURE, wanted, COMPARE_EXPIRES);
     if (is_same && !copy->is_move && !(wanted->ttl_ms && options->overwrite)) {
         copy->plan.unchanged++;
         return EXIT_CODE_OK;
@@ -95,7 +102,7 @@ static int read_sources(struct copy *copy)
         if (is_prefix || sources.record.key.length == copy->from.length)
             exit_code = want_copy(copy, &sources.record);
     listing_free(&sources);
-    if (exit_code || copy->plan.wanted_count)
+    if (exit_code || copy->plan.wanted_count || copy->plan.skipped)
         return exit_code;
     return FAIL(invocation, EXIT_NOT_FOUND,
                 is_prefix ? "no key begins with the source"

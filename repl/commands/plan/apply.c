@@ -171,7 +171,7 @@ static int write_batch(struct run *run)
     uint64_t revision = 0;
     unsigned count = run->batch.count;
     progress_count("changes applied", run->done, run->total);
-    if (interrupt_requested)
+    if (interrupt_has_arrived())
         return FAIL(plan->invocation, EXIT_CODE_FAILURE, "interrupted");
     int exit_code = batch_write(plan->invocation, &run->batch, &revision);
     while (exit_code == EXIT_PRECONDITION && plan->style == PLAN_REVERT) {
@@ -206,9 +206,7 @@ static int list_outcome(void *context, const struct change *change)
 
 static int write_all(struct run *run)
 {
-    interrupt_catch();
     run->failure = walk_batches(run, write_batch);
-    (void)interrupt_release();
     if (!run->failure)
         return report_summary(&run->report, false);
     run->can_ask = run->failure == EXIT_PRECONDITION;
@@ -219,7 +217,9 @@ static int write_all(struct run *run)
                 "%s%" PRIu64 " of %" PRIu64 " changes were applied%s",
                 run->failure == EXIT_PRECONDITION ? "conflict with another client: " : "",
                 run->applied, run->total,
-                run->failure == EXIT_UNAVAILABLE ? ", and perhaps those marked \"unknown\"" : "");
+                run->failure == EXIT_UNAVAILABLE
+                    ? ", and perhaps those marked \"unknown\", which no command above undoes"
+                    : "");
 }
 
 /* ---- the whole ---- */
@@ -234,7 +234,9 @@ static int end_dry_run(struct run *run)
                    "dry run: %" PRIu64 " change%s%s; nothing was written", count,
                    count == 1 ? "" : "s",
                    count > 1 && run->transactions == 1 ? " in one transaction" : "");
-    return !exit_code && count && plan->invocation->options->exit_code ? EXIT_DIFFERENT : exit_code;
+    return !exit_code && (count || plan->differs) && plan->invocation->options->exit_code
+               ? EXIT_DIFFERENT
+               : exit_code;
 }
 
 static int run_all(struct run *run)
@@ -250,7 +252,9 @@ static int run_all(struct run *run)
         return exit_code;
     if (plan->invocation->options->dry_run)
         return end_dry_run(run);
+    interrupt_defer();
     exit_code = write_all(run);
+    (void)interrupt_release();
     return !exit_code && plan->has_conflict ? EXIT_PRECONDITION : exit_code;
 }
 

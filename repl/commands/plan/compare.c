@@ -28,14 +28,21 @@ int compare_put(struct plan *plan, const struct change *wanted, const struct rec
     bool is_same = stored && !bytes_compare(record_value(stored), wanted->value) &&
                    (stored->lease || !wanted->ttl_ms);
     if (is_same || (stored && plan->invocation->options->if_absent)) {
+        bool will_vanish =
+            is_same && stored->lease && !wanted->ttl_ms && !plan->invocation->options->if_absent;
+        if (will_vanish)
+            plan_report(plan, EXIT_CODE_OK, wanted->key,
+                        "the stored key has this value, but it will expire");
+        plan->differs |= will_vanish;
         plan->unchanged++;
         return EXIT_CODE_OK;
     }
     if (stored && stored->lease && !wanted->ttl_ms)
-        plan_refuse(
-            plan, EXIT_CODE_FAILURE, wanted,
-            "the key has a TTL or a lease: delete it first to replace it with a permanent one");
+        plan_refuse(plan, EXIT_CODE_FAILURE, wanted, COMPARE_EXPIRES);
     put.revision = stored ? stored->revision : 0;
+    bool keeps_lease = stored && wanted->lease && stored->lease == wanted->lease &&
+                       !record_is_own_lease(stored->lease, stored->revision);
+    *(keeps_lease ? &put.ttl_ms : &put.lease) = 0;
     return plan_add(plan, &put, stored ? stored->value.length : 0, false);
 }
 

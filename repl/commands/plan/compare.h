@@ -23,7 +23,11 @@ struct comparison {
     void *context;
 };
 
+#define COMPARE_EXPIRES                                                                            \
+    "the key has a TTL or a lease: delete it first to replace it with a permanent one"
+
 /* These return an exit code after an error was printed. */
 int plan_compare(const struct comparison *comparison);
-/* Writes the key unless the store has it already, or --if-absent keeps the stored one. */
+/* Writes the key unless the store has it already, or --if-absent keeps the stored one. A wanted key with a TTL
+ * may also name the lease that it had, and stays attached to that lease if it still is. */
 int compare_put(struct plan *plan, const struct change *wanted, const struct record *stored);

@@ -24,6 +24,13 @@ int plan_check_spool(const struct plan *plan, int code)
 
 /* ---- collecting ---- */
 
+bool plan_is_etcd_lock(struct bytes key, uint64_t lease)
+{
+    char end[24];
+    size_t length = lease ? (size_t)snprintf(end, sizeof(end), "/%" PRIx64, lease) : 0;
+    return length && key.length >= length && !memcmp(key.bytes + key.length - length, end, length);
+}
+
 /* The change is sorted by `key`, and then by `number`. */
 static int spool(struct plan *plan, struct sorter **sorter, struct bytes key, uint64_t number,
                  const struct change *change)

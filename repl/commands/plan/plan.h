@@ -40,8 +40,10 @@ struct plan {
     struct buffer longest_key;
     size_t longest_value;
     uint64_t reports;
-    int refusal;       /* the exit code; 0: nothing was refused */
-    bool has_conflict; /* a skipped key needs a decision, so the exit code is not 0 */
+    int refusal;          /* the exit code; 0: nothing was refused */
+    bool has_conflict;    /* a skipped key needs a decision, so the exit code is not 0 */
+    bool differs;         /* the store differs in a key that the plan leaves alone */
+    uint64_t lost_ttl_ms; /* the longest TTL of a deleted key, which undoing it needs */
     struct revisions written;
 };
 
@@ -56,6 +58,11 @@ static inline uint64_t *plan_counter(struct plan *plan, const struct change *cha
            : change->revision            ? &plan->updated
                                          : &plan->created;
 }
+
+/* The clients of etcd name the key of a lock after its lease. Writing or deleting such a key would take or release
+ * their lock, so it is skipped with this reason. */
+bool plan_is_etcd_lock(struct bytes key, uint64_t lease);
+#define PLAN_ETCD_LOCK "it belongs to a lock or an election of an etcd client"
 
 /* Of two wanted keys with the same name, the later one counts, or with --if-absent the earlier one. */
 int plan_want(struct plan *plan, const struct change *wanted);

@@ -203,6 +203,8 @@ static void append_undo(const struct plan *plan, struct buffer *into)
         operands[i] = buffer_bytes(&plan->prefixes[i]);
     buffer_printf(&words, "revert --revisions ");
     revisions_append(&plan->written, &words);
+    if (plan->lost_ttl_ms)
+        buffer_printf(&words, " --assume-ttl %" PRIu64 "s", (plan->lost_ttl_ms + 999) / 1000);
     buffer_printf(&words, " --prefix%c", '\0');
     advice_append_command(plan->invocation, (const char *)words.bytes, operands,
                           plan->prefixes_count, into);

@@ -92,15 +92,15 @@ REFUSED = [
     ("yaml", "a/b: 1\na:\n  b: 1\n", 'line 3: the key of line 1 occurs again: "a/b"'),
     ("yaml", "a: 1\n'a': {b: 1}\n", "line 2: the key of line 1"),
     ("yaml", "a: 1\n---\nb: 1\n", "line 2: a second document begins: select one with --document N, from 1 to 2\n"),
-    ("yaml", "a: 1\nb: !vault x\n", "line 2: the tag !vault"),
-    ("yaml", "a: !!binary eA==\n", "line 1: the tag"),
-    ("yaml", "a: 1\nb: !!set {x}\n", "line 2: the tag"),
-    ("yaml", "a: 1\nb: !reference [x]\n", "line 2: the tag !reference"),
-    ("yaml", "a: 1\n!!merge b: {c: 1}\n", "line 2: the tag"),
-    ("yaml", "a: 1\n!x <<: {c: 1}\n", "line 2: the tag !x"),
+    ("yaml", "a: 1\nb: !vault x\n", "line 2: this tag"),
+    ("yaml", "a: !!binary eA==\n", "line 1: this tag"),
+    ("yaml", "a: 1\nb: !!set {x}\n", "line 2: this tag"),
+    ("yaml", "a: 1\nb: !reference [x]\n", "line 2: this tag"),
+    ("yaml", "a: 1\n!!merge b: {c: 1}\n", "line 2: this tag"),
+    ("yaml", "a: 1\n!x <<: {c: 1}\n", "line 2: this tag"),
     ("yaml", "<<: {a: 1}\n!!merge <<: {b: 1}\n", "line 2: << occurs again"),
-    ("yaml", "a: &x 1\nb: &x [2]\n", "line 2: the anchor &x occurs again"),
-    ("yaml", "a: *b\nb: &b 1\n", "line 1: invalid YAML: found undefined alias *b"),
+    ("yaml", "a: &x 1\nb: &x [2]\n", "line 2: this anchor occurs again"),
+    ("yaml", "a: *b\nb: &b 1\n", "line 1: invalid YAML: found undefined alias;"),
     ("yaml", "a: " + "[" * 513 + "]" * 513, "line 1: mappings and lists are nested more than 512 levels deep"),
     ("yaml", "a: {{ x }}\n", "line 1: a name must be a scalar"),
     ("yaml", "A=1\n", "line 1: expected a mapping"),
@@ -292,8 +292,8 @@ class Documents(Case):
 
     def test_only_the_selected_document_is_checked(self):
         for name, separator, other, message in (
-                ("yaml", "---", "a: !vault x", "the tag"), ("yaml", "---", "{a: 1, a: 2}", "the key of line"),
-                ("yaml", "---", "{a: &x 1, b: &x 2}", "the anchor"), ("yaml", "---", "a: *x", "invalid YAML"),
+                ("yaml", "---", "a: !vault x", "this tag"), ("yaml", "---", "{a: 1, a: 2}", "the key of line"),
+                ("yaml", "---", "{a: &x 1, b: &x 2}", "this anchor"), ("yaml", "---", "a: *x", "invalid YAML"),
                 ("yaml", "---", "- a", "expected a mapping"), ("yaml", "---", "null", "expected a mapping"),
                 ("properties", "#---", "a=C:\\users", "\\u needs"), ("properties", "#---", "=1", "the key is empty")):
             text = f"{other}\n{separator}\na: &x 1\n{separator}\n{other}\n"
@@ -327,6 +327,11 @@ class Costs(Case):
     def test_references(self):
         text = "".join(f"H{i}=h\nU{i}=${{H{i}}}${{H{i}}}\n" for i in range(200_000))
         self.refuse("env", text + "H0=", "line 400001: the key of line 1 ")
+
+    def test_a_password_without_quotes_is_not_printed(self):
+        for text in "a: *hunter2", "a: !hunter2", "a: &hunter2\nb: &hunter2":
+            code, output, errors = self.shell("import", "--format=yaml", text=text)
+            self.assertEqual((code, "hunter2" in output + errors), (1, False))
 
     def test_anchors(self):
         text = "a:\n" + "".join(f"- &a{i} v\n- *a{i}\n" for i in range(200_000))

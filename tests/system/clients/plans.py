@@ -128,6 +128,29 @@ class Alike(Case):
                 self.shell(*words)
                 self.assertEqual(self.texts(), wanted)
 
+    def test_a_signal_lets_the_transaction_finish(self):
+        for command in COMMANDS:
+            with self.subTest(command):
+                words = self.prepare(command, {"0000": "old"}, {f"{i:04}": "new" for i in range(2100)})
+                with self.before_transaction(2, lambda: [self.process.terminate() for _ in range(2)]):
+                    done = self.shell(*words, status=1)
+                self.assertRegex(done.stderr, r"(?s)interrupted.* 2048 of \d+ changes were applied\n")
+                self.shell(*re.search(r" (revert --revisions .*)", done.stderr)[1].split())
+                self.assertEqual(self.texts(), {"0000": "old"})
+
+    def test_locks_of_etcd_are_left_alone(self):
+        lease = int(self.shell("lease", "create", "1h").stdout)
+        self.change("root", {f"a/{lease:x}": ""}, lease=lease)
+        self.shell("backup", self.folder / "backup")
+        export = self.shell("export", self.prefix).stdout
+        with self.unchanged():
+            for command in "copy", "move":
+                self.assertIn("a lock", self.shell(command, self.prefix + "a/", self.prefix + "b/", "--prefix").stdout)
+        self.change("root", {f"a/{lease:x}": None})
+        for words in [], [self.folder / "backup", "--only", self.prefix]:
+            self.assertIn("skipped          1", self.shell("import", *words, stdin=export).stdout)
+        self.assertEqual(self.texts(), {})
+
     def test_a_copy_can_be_repeated_without_overwrite(self):
         self.shell(*self.prepare("copy", {"same": "1"}, self.WANTED)[:-1])
         self.assertEqual(self.texts(), self.WANTED)
@@ -149,6 +172,12 @@ class Undo(Case):
         self.assertIn("a\tchanged later by token:bob", self.undo(done, status=4).stdout)
         self.assertEqual(self.texts(), {"a": "theirs"})
         self.shell("revert", self.prefix, "--prefix", "--revisions=1", status=3)
+
+    def test_a_moved_key_returns_with_a_ttl(self):
+        self.put("one", "v", "--ttl", "1h")
+        self.undo(self.shell("move", self.prefix + "one", self.prefix + "two"))
+        self.assertEqual(self.texts(), {"one": "v"})
+        self.assertTrue(3000 < self.ttls()["one"] <= 3600)
 
     def test_any_prefix_can_be_pasted(self):
         for prefix in "-x/", "it's $HOME *\\\\/", "new\\nline\\xff\\x00/", "größe/":
@@ -193,6 +222,7 @@ class Import(Case):
                           self.put_file("{}", "--format=json", "--delete", "--yes", status=1).stderr)
             self.assertIn("would delete all", self.put_file("key,value\nb,1\n", "--delete", status=1).stderr)
             self.shell("import", "--delete", "--prefix=", stdin="key,value\nb,1\n", status=2)
+            self.assertIn("end --only", self.put_file("key,value\nb,1\n", "--delete", "--only=b", status=2).stderr)
 
     def test_a_late_error_writes_nothing(self):
         self.node.expect_limits("request_size")
@@ -222,12 +252,22 @@ class Import(Case):
             done = self.shell("import", "--prefix", self.prefix + "b", "--delete", stdin="key,value\nstays,v\n")
             self.assertEqual(done.stderr.count("not deleted"), 2)
 
+    def test_a_stored_key_with_a_lease(self):
+        lease = int(self.shell("lease", "create", "1h").stdout)
+        self.change("root", {"k": "old"}, lease=lease)
+        export = self.shell("export", self.prefix).stdout
+        self.assertIn("will expire", self.put_file("key,value\nk,old\n", "--dry-run", "--exit-code", status=6).stderr)
+        self.change("root", {"k": "new"}, lease=lease)
+        self.shell("import", stdin=export)
+        self.assertEqual((self.texts(), self.records()[b"k"]["lease"]), ({"k": "old"}, lease))
+
     def test_an_unknown_ttl(self):
         text = '{"key":"session","value":"v","lease":7}\n{"key":"stays","value":"v"}\n{"count":2,"more":false}\n'
         self.assertIn("--assume-ttl", self.put_file(text, status=1).stderr)
         self.assertEqual(self.texts(), {})
         self.assertIn("skipped          1", self.put_file(text, "--yes").stdout)
         self.assertEqual(list(self.texts()), ["stays"])
+        self.put_file(text, "--dry-run", "--exit-code", status=6)
         self.put_file(text, "--assume-ttl=1h")
         self.assertEqual(self.ttls(), {"session": 3600})
         self.put_file(text, "--dry-run", "--exit-code")

@@ -328,8 +328,7 @@ class Push(Case):
 
     def test_interruption_names_the_unknown_outcomes(self):
         def interrupt():
-            self.process.terminate()
-            wait_for("the exit", lambda: self.process.returncode is not None)
+            wait_for("the exit", lambda: self.process.terminate() or self.process.returncode is not None)
         self.write(numbered(2049))
         with self.before_transaction(2, interrupt):
             done = self.push(status=5)
@@ -442,6 +441,10 @@ class Copy(Case):
         self.put("a/shared", "2", "--lease", str(shared))
         self.put("a/stays", "3")
         self.put("b/stays", "old", "--ttl", "1h")
+        with self.unchanged():
+            self.assertIn("/b/stays: the key has a TTL",
+                          self.run_on("copy", "a/", "b/", "--prefix", "--overwrite", status=1).stderr)
+        self.put("b/stays", "old")
 
         def lease_of(name):
             return self.get(f"/leases/{self.records()[name]['lease']}")[0]
