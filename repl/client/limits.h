@@ -118,7 +118,9 @@
 #define REPL_PAGE_KEYS_AT 16000u
 /* A request costs about as much as listing so many keys. So if only some keys are sought, a page has at most so
  * many for each key that was sought in the last page. */
-#define REPL_SEEK_KEYS 256u
+#define REPL_SEEK_KEYS 100u
+/* If that was a single key, the next one is probably as far away. So many keys show whether it is not. */
+#define REPL_SEEK_KEYS_ALONE 32u
 
 /* import: a configuration file is checked before the first write, so it is held in memory. A larger
  * file is refused, and so is one whose keys and values are larger, for example because of YAML's

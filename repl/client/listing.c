@@ -107,8 +107,10 @@ static void choose_page_keys(struct listing *listing)
 {
     uint64_t keys = listing->keys - listing->page_begin, max = page_keys_max(listing);
     uint64_t fitting = keys * (REPL_ANSWER_BYTES_MAX / 2) / (listing->page.length + 1) + 1;
-    listing->page_keys =
-        MIN(MIN(fitting, max), listing->seeks ? listing->seeks * REPL_SEEK_KEYS : max);
+    uint64_t useful = listing->seeks > 1 ? listing->seeks * REPL_SEEK_KEYS
+                      : listing->seeks   ? REPL_SEEK_KEYS_ALONE
+                                         : max;
+    listing->page_keys = MIN(MIN(fitting, max), useful);
     listing->seeks = 0;
 }
 
