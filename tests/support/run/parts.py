@@ -65,7 +65,7 @@ NIGHTLY = {
     "fuzzers": Part("fuzzers", packages="fuzzers", build="build-fuzz", setup="nightly"),
     "threads": Part("threads", build="build-threads"),
     "sanitizers": Part("heavy", "integration", packages=SYSTEM, build="build-sanitize"),
-    "scripts": Part("scripts", packages=f"{SYSTEM} scripts", setup="nightly"),
+    "scripts": Part("scripts", packages=f"{SYSTEM} scripts browser", setup="nightly"),
     "programs": Part("programs", packages=f"{SYSTEM} go", setup="nightly"),
     "packages": Part("packages", packages=f"{SYSTEM} balancers debootstrap nspawn", setup="nightly"),
     "kernels": Part("kernels", packages="git ccache debootstrap kernels", setup="nightly"),
