@@ -239,6 +239,16 @@ static int end_dry_run(struct run *run)
                : exit_code;
 }
 
+/* The signal was only deferred, so no further command may run. At the prompt, Ctrl-C ends just the command. */
+static void end_session(const struct invocation *invocation, int signal_number)
+{
+    struct session *session = invocation->session;
+    if (signal_number && (session->line_number || signal_number != SIGINT)) {
+        session->exit_requested = true;
+        session->exit_code = EXIT_CODE_FAILURE;
+    }
+}
+
 static int run_all(struct run *run)
 {
     struct plan *plan = run->plan;
@@ -254,7 +264,7 @@ static int run_all(struct run *run)
         return end_dry_run(run);
     interrupt_defer();
     exit_code = write_all(run);
-    (void)interrupt_release();
+    end_session(plan->invocation, interrupt_release());
     return !exit_code && plan->has_conflict ? EXIT_PRECONDITION : exit_code;
 }
 

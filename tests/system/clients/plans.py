@@ -138,6 +138,12 @@ class Alike(Case):
                 self.shell(*re.search(r" (revert --revisions .*)", done.stderr)[1].split())
                 self.assertEqual(self.texts(), {"0000": "old"})
 
+    def test_a_signal_ends_a_script(self):
+        words = self.prepare("import", self.STORED, self.WANTED)
+        with self.before_transaction(1, lambda: self.process.terminate()):
+            self.shell(stdin=f"{' '.join(words)}\nput {self.prefix}later 1\n", status=1)
+        self.assertEqual(self.texts(), self.WANTED)
+
     def test_locks_of_etcd_are_left_alone(self):
         lease = int(self.shell("lease", "create", "1h").stdout)
         self.change("root", {f"a/{lease:x}": ""}, lease=lease)
