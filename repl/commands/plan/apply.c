@@ -175,7 +175,13 @@ static int write_batch(struct run *run)
         return FAIL(plan->invocation, EXIT_CODE_FAILURE, "interrupted");
     int exit_code = batch_write(plan->invocation, &run->batch, &revision);
     while (exit_code == EXIT_PRECONDITION && plan->style == PLAN_REVERT) {
+        unsigned before = run->batch.count;
         exit_code = skip_raced(run, count);
+        if (!exit_code &&
+            run->batch.count == before) { /* nothing shows that a retry would differ */
+            exit_code = EXIT_PRECONDITION;
+            break;
+        }
         if (!exit_code && run->batch.count)
             exit_code = batch_write(plan->invocation, &run->batch, &revision);
     }

@@ -185,6 +185,11 @@ class Revert(Case):
             self.assertEqual(len(self.outcomes(self.revert("b", at, "--prefix", status=4), "skip")), 1)
         self.assertEqual(self.texts(), {"a": "bob", "b": "bob", "c": "old"})
 
+    def test_a_key_that_exists_only_during_each_transaction(self):
+        at = self.lose({"a": "old"})
+        with self.before_each_request(lambda path: self.change("bob", {"a": "bob" if path == "/txn" else None})):
+            self.assertIn("0 of 1 changes", self.revert("a", at, "--prefix", status=4).stderr)
+
     def test_key(self):
         key = self.prefix + "k"
         self.shell("revert", key, status=3)
