@@ -35,8 +35,11 @@ static int want_copy(struct copy *copy, const struct record *source)
                             .value = record_value(source),
                             .revision = source->revision};
     struct lease_time time = {};
-    if (plan_is_etcd_lock(record_key(source), source->lease))
+    if (plan_is_etcd_lock(record_key(source), source->lease)) {
+        copy->plan.has_conflict =
+            !copy->plan.invocation->options->prefix; /* the user has named this key */
         return plan_skip(&copy->plan, record_key(source), PLAN_ETCD_LOCK);
+    }
     bool is_own = record_is_own_lease(source->lease, source->revision);
     int exit_code = source->lease ? lease_times_find(&copy->leases, source->lease, !is_own, &time)
                                   : EXIT_CODE_OK;

@@ -152,6 +152,7 @@ class Alike(Case):
         with self.unchanged():
             for command in "copy", "move":
                 self.assertIn("a lock", self.shell(command, self.prefix + "a/", self.prefix + "b/", "--prefix").stdout)
+                self.shell(command, f"{self.prefix}a/{lease:x}", self.prefix + "b", status=4)
         self.change("root", {f"a/{lease:x}": None})
         for words in [], [self.folder / "backup", "--only", self.prefix]:
             self.assertIn("skipped          1", self.shell("import", *words, stdin=export).stdout)
