@@ -45,7 +45,8 @@ static int want_copy(struct copy *copy, const struct record *source)
                                   : EXIT_CODE_OK;
     if (exit_code)
         return exit_code;
-    *(is_own ? &wanted.ttl_ms : &wanted.lease) = is_own ? time.ttl_ms : source->lease;
+    wanted.lease = is_own ? 0 : source->lease;
+    wanted.ttl_ms = is_own ? time.ttl_ms : 0;
     if (copy->is_move)
         copy->plan.lost_ttl_ms = MAX(copy->plan.lost_ttl_ms, wanted.ttl_ms);
     if (time.state == LEASE_ENDED)

@@ -42,7 +42,8 @@ int compare_put(struct plan *plan, const struct change *wanted, const struct rec
     put.revision = stored ? stored->revision : 0;
     bool keeps_lease = stored && wanted->lease && stored->lease == wanted->lease &&
                        !record_is_own_lease(stored->lease, stored->revision);
-    *(keeps_lease ? &put.ttl_ms : &put.lease) = 0;
+    put.lease = keeps_lease ? wanted->lease : 0;
+    put.ttl_ms = keeps_lease ? 0 : wanted->ttl_ms;
     return plan_add(plan, &put, stored ? stored->value.length : 0, false);
 }
 
