@@ -34,6 +34,76 @@ function openPlain(place, {isReadOnly, onInput}) {
   };
 }
 
+/** CodeMirror handles keys itself. It leaves other input, such as a dead key or an emoji picker, to the browser, and
+ * reads the DOM 80 ms after the input has ended. That loses text if a key or a redraw comes first, or if the text follows
+ * a tab. So this function takes the text from the events instead. It needs `display.input`, an internal of CodeMirror 5.
+ * @param {any} mirror
+ * @param {Options} options
+ * @returns {() => string} Returns the text on the screen, without ending a composition. */
+function followInput(mirror, {isReadOnly, onInput}) {
+  const {input} = mirror.display;
+  /** @type {HTMLElement} */
+  const field = mirror.getInputField();
+  /** @type {string | null} */
+  let composed = null; // what the screen shows instead of the selection, until the composition ends
+
+  /* An input method selects the text that it replaces, and CodeMirror ignores the selection during a composition. */
+  function readSelection() {
+    const {composing} = input;
+    input.composing = null;
+    input.pollSelection();
+    input.composing = composing;
+  }
+
+  /** @param {string | null} text */
+  function commit(text) {
+    composed = input.composing = null;
+    if (isReadOnly)
+      mirror.refresh();
+    else if (text !== null)
+      mirror.replaceSelection(text, 'end', '+input');
+    onInput();
+  }
+
+  field.addEventListener('beforeinput', event => {
+    if (composed === null)
+      readSelection();
+    if (event.inputType === 'insertCompositionText') {
+      composed = event.data ?? '';
+    } else if (event.inputType === 'insertText' && event.data) {
+      event.preventDefault();
+      commit(event.data);
+    }
+  });
+  field.addEventListener('input', event => {
+    event.stopImmediatePropagation();
+    if (composed !== null)
+      onInput();
+    else if (/** @type {InputEvent} */ (event).inputType !== 'insertCompositionText')
+      input.updateFromDOM();
+  }, {capture: true});
+  field.addEventListener('compositionend', event => {
+    event.stopImmediatePropagation();
+    commit(composed === null ? null : event.data);
+  }, {capture: true});
+  input.forceCompositionEnd = () => { // CodeMirror calls it before a click or a command
+    if (!input.composing)
+      return;
+    field.blur();
+    commit(composed);
+    field.focus();
+  };
+  mirror.on('beforeChange', () => { composed = null; }); // the redraw removes it from the screen
+
+  return () => {
+    if (composed === null)
+      return mirror.getValue();
+    const doc = mirror.getDoc().copy();
+    doc.replaceSelection(composed);
+    return doc.getValue();
+  };
+}
+
 /** @param {any} CodeMirror
  * @param {HTMLElement} place
  * @param {Options} options
@@ -57,7 +127,7 @@ function openMirror(CodeMirror, place, {isReadOnly, onInput}) {
       element.dataset.note = explain(line.text);
   });
   return {
-    text: () => mirror.getValue(),
+    text: followInput(mirror, {isReadOnly, onInput}),
     show(text, look) {
       explain = look.explain;
       mirror.setOption('mode', look.mode);
@@ -70,6 +140,8 @@ function openMirror(CodeMirror, place, {isReadOnly, onInput}) {
       mirror.replaceRange(text, {line: 0, ch: 0}, {line: mirror.lineCount()});
     },
     number(label, wrong = -1) {
+      if (mirror.display.input.composing) // a redraw would interrupt the composition, whose end causes another call
+        return;
       mirror.operation(() => {
         mirror.setOption('lineNumberFormatter', (/** @type {number} */ line) => (line - 1 === wrong ? '✗ ' : '') + label(line - 1));
         if (marked)

@@ -76,18 +76,20 @@ export function makeDraft(bytes, name) {
   return {name, bytes, parts: partsOf(bytes, name === 'hex'), current: 0};
 }
 
-/** `onCheck` is called with the first error in the text, or null, whenever it was checked. */
+/** `onCheck` is called with the first error in the text, or null, whenever it was checked, and at its first change. */
 export function openEditor(place, {key, isReadOnly, onCheck}) {
   const bar = h('div', {class: 'bar parts'}), frame = h('div', {class: 'editor'});
   const strings = h('pre', {tabindex: 0, role: 'region', 'aria-label': 'Readable text'});
   const beside = h('div', {class: 'strings', hidden: true}, h('h2', {}, 'Readable text'), strings);
   let draft, format, parts, current;
   let shown; // the text before it was edited
-  let timer;
+  let timer, lastProblem;
   place.append(bar, h('div', {class: 'panes'}, frame, beside));
   const area = openArea(frame, {isReadOnly, onInput() {
     clearTimeout(timer);
-    timer = setTimeout(check, CHECK_MS);
+    timer = setTimeout(checkIfOpen, CHECK_MS);
+    if (parts[current].edited === null) // the first change can be saved at once
+      onCheck(lastProblem);
   }});
 
   const positionOf = index => parts.slice(0, index).reduce((sum, part) => sum + part.size, 0);
@@ -156,7 +158,13 @@ export function openEditor(place, {key, isReadOnly, onCheck}) {
     area.number(index => format.label(positions[index] ?? positions[last] + index - last), found?.index);
     if (!found || !format.isStrict)
       showStrings();
+    lastProblem = found;
     onCheck(found);
+  }
+
+  function checkIfOpen() {
+    if (frame.isConnected)
+      check();
   }
 
   return {
@@ -167,7 +175,7 @@ export function openEditor(place, {key, isReadOnly, onCheck}) {
       format = formats[draft.name];
       parts = draft.parts;
       showPart(draft.current);
-      format.load?.().then(check);
+      format.load?.().then(checkIfOpen);
     },
     /** The value as it is now, and accept(), which says that it was saved: what is typed later counts as changed. */
     take() {

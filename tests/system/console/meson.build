@@ -20,6 +20,7 @@ foreach name : [
   'test_proxy',
   'test_tokens',
   'test_transfer',
+  'test_typing',
 ]
   test('console_' + name, find_program(name + '.py'), suite: name in always ? 'console_basics' : 'console',
     priority: name == 'test_transfer' ? 10 : 0, # it is long, and would run alone at the end

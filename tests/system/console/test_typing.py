@@ -1,0 +1,148 @@
+#!/usr/bin/python3
+"""What the user types or chooses arrives whole."""
+
+import time
+
+from selenium.webdriver.common.action_chains import ActionChains
+from selenium.webdriver.common.keys import Keys
+
+from editor_test import EditorTest
+from support.lib.testing import run_tests
+
+# Seconds before and within a composition. The syntax check runs 0.25 s after the last input.
+PAUSES = (0, 0), (0.1, 0.2), (0.22, 0.06)
+
+
+class TypingTest(EditorTest):
+    def press(self, *keys):
+        """Unlike type(), this does not touch the focus or the caret."""
+        ActionChains(self.browser.driver).send_keys(*keys).perform()
+
+    def press_with_control(self, key):
+        ActionChains(self.browser.driver).key_down(Keys.CONTROL).send_keys(key).key_up(Keys.CONTROL).perform()
+
+    def begin(self, key, value):
+        """Opens the key, with the caret at the end of its value."""
+        revision = self.node.put(key, value)
+        self.open(f"#/keys/{key}")
+        self.browser.find(".panel [role=status]", f"revision {revision}")
+        self.browser.click(".CodeMirror, .editor > textarea")
+        self.press_with_control(Keys.END)
+        # 20 ms after it gets the focus, CodeMirror ends any composition. Timers run in their order.
+        self.browser.driver.execute_async_script("setTimeout(arguments[0], 20)")
+
+    def expect_saved(self, key, value):
+        self.press_with_control("s")
+        self.browser.click("dialog[open] button", "Save")
+        self.browser.find(".notice", f"Saved {key}")
+        self.assertEqual(self.node.get(key), value)
+
+
+class InputMethodTest(TypingTest):
+    def compose(self, text, **replaced):
+        self.browser.command("Input.imeSetComposition", text=text, selectionStart=len(text), selectionEnd=len(text),
+                             **replaced)
+
+    def insert(self, text):
+        """Ends a composition with this text. Without a composition, it acts like an emoji picker."""
+        self.browser.command("Input.insertText", text=text)
+
+    def type_with_pauses(self, before, dead_key, letter, after):
+        for first, second in PAUSES:
+            self.press(before)
+            time.sleep(first)
+            self.compose(dead_key)
+            time.sleep(second)
+            self.insert(letter)
+            self.press(after)
+
+    def test_dead_keys_in_each_format(self):
+        for key, value in ("dead.yaml", "a: "), ("dead.json", "1"), ("dead.txt", ""):
+            with self.subTest(key):
+                self.begin(key, value)
+                self.type_with_pauses("Caf", "´", "é", " ok ")
+                self.expect_saved(key, value + len(PAUSES) * "Café ok ")
+        self.begin("dead.bin", "\0")
+        self.type_with_pauses(" 41 ", "c", "c3", " a9")
+        self.expect_saved("dead.bin", "\0" + len(PAUSES) * "Aé")
+
+    def test_dead_keys_in_the_text_area(self):
+        self.browser.command("Network.enable")
+        self.browser.command("Network.setBlockedURLs", urls=["*/codemirror.js"])
+        self.addCleanup(self.browser.command, "Network.setBlockedURLs", urls=[])
+        self.begin("plain.yaml", "a: ")
+        self.browser.find(".editor > textarea")
+        self.type_with_pauses("Caf", "´", "é", " ok ")
+        self.compose("に")
+        self.expect_saved("plain.yaml", "a: " + len(PAUSES) * "Café ok " + "に")
+
+    def test_long_composition_outlasts_checks_and_a_change_of_another_client(self):
+        self.begin("long.json", '"a"')
+        self.compose("に")
+        self.browser.find(".panel .problem", "Line 1")
+        self.node.put("long.json", '"b"')
+        self.browser.find(".notice button", "Compare")
+        self.compose("にほん")
+        self.insert("日本")
+        for syllable in "한글":  # each composition begins as soon as the last one ends
+            self.compose("ㅎ")
+            self.insert(syllable)
+        self.assertEqual(self.value(), '"a"日本한글')
+        self.browser.find(".editor .wrong", '"a"日本한글')
+
+    def test_open_composition_is_saved_and_kept(self):
+        self.begin("open", "a")
+        self.compose("か")
+        self.expect_saved("open", "aか")
+        self.compose("き")
+        self.browser.click("button", "Save")
+        self.browser.click("dialog[open] button", "Save")
+        self.wait_for_value("open", "aかき")
+        self.begin("left", "b")
+        self.compose("く")
+        self.browser.driver.back()
+        self.browser.wait(lambda: self.value() == "aかき", "the other key")
+        self.browser.driver.forward()
+        self.browser.wait(lambda: self.value() == "bく", "the draft")
+
+    def test_open_composition_survives_another_part_or_format(self):
+        value = 2001 * "a\n"
+        self.begin("parts", value)
+        self.compose("か")
+        self.browser.click("button[aria-label='Next part']")
+        self.browser.click(".CodeMirror")
+        self.compose("き")
+        self.browser.click("select[aria-label=Format] option", "Hex")
+        self.expect_saved("parts", 2000 * "a\n" + "かa\nき")
+
+    def test_input_without_keys(self):
+        self.begin("picked", "teh")
+        self.compose("the", replacementStart=2, replacementEnd=5)  # autocorrection; "1\n" precedes the line
+        self.insert("the")
+        for text in "👩‍💻", "\u00a0", "two\nlines":
+            self.insert(text)
+            self.press("-")
+        self.expect_saved("picked", "the👩‍💻-\u00a0-two\nlines-")
+
+    def test_composition_beside_tabs_and_invisible_characters(self):
+        self.begin("beside", "\t\n\u00a0\n\t\t\na\u200b")
+        for keys in [], [Keys.UP, Keys.HOME, Keys.RIGHT], [Keys.UP, Keys.HOME, Keys.LEFT], [Keys.DOWN, Keys.END]:
+            self.press(*keys)
+            self.compose("´")
+            self.insert("é")
+        self.expect_saved("beside", "\té\n\u00a0é\n\té\t\na\u200bé")
+
+    def test_input_replaces_a_selection_that_is_longer_than_the_screen(self):
+        for key, steps in ("composed", ["´"]), ("inserted", []):
+            self.begin(key, 500 * "line\n")
+            self.press_with_control("a")
+            for step in steps:
+                self.compose(step)
+            self.insert("é")
+            self.expect_saved(key, "é")
+        # Chromium tries to keep the style of lines that it deletes, and reports that the page's policy forbids that.
+        self.assertEqual([error for error in self.browser.errors() if "Applying inline style" not in error], [])
+
+
+if __name__ == "__main__":
+    run_tests()
