@@ -32,3 +32,32 @@ export function merge(base, mine, theirs) {
   }
   return [...merged, base.slice(at)].filter(lines => !Array.isArray(lines) || lines.length);
 }
+
+const linesOf = text => text.match(/[^\r\n]*(\r\n?|\n)/g) ?? [];
+const lastBreak = text => text.match(/\r\n?|\n/g)?.at(-1);
+const hasMark = text => text.startsWith('\ufeff');
+const withoutMark = text => text.replace(/^\ufeff/, '');
+const isOpen = text => /[^\r\n]$/.test(withoutMark(text)); // its last line has no line break
+
+/** Returns {conflicts, textOf(choices)}. A conflict has a text for each choice: {mine, theirs, both}.
+ * A byte order mark and a missing final line break belong to the whole text, not to a line that may be moved. */
+export function mergeTexts(base, mine, theirs) {
+  const usualBreak = lastBreak(base + theirs + mine) ?? '\n';
+  const pieces = merge(...[base, mine, theirs].map(text =>
+    linesOf(withoutMark(text) + (isOpen(text) ? lastBreak(text) ?? usualBreak : ''))));
+  const choicesOf = piece =>
+    ({mine: piece.mine.join(''), theirs: piece.theirs.join(''), both: piece.theirs.join('') + piece.mine.join('')});
+  const afterChange = has => has(mine) === has(base) ? has(theirs) : has(mine);
+  const conflicts = pieces.filter(piece => !Array.isArray(piece));
+  return {
+    conflicts: conflicts.map(choicesOf),
+    textOf(choices) {
+      const choiceOf = piece => choices[conflicts.indexOf(piece)];
+      const text = (afterChange(hasMark) ? '\ufeff' : '') +
+        pieces.map(piece => Array.isArray(piece) ? piece.join('') : choicesOf(piece)[choiceOf(piece)]).join('');
+      const last = choiceOf(pieces.at(-1)); // a conflict at the end also decides how the text ends
+      const endsOpen = last ? isOpen(last === 'theirs' ? theirs : mine) : afterChange(isOpen);
+      return endsOpen ? text.replace(/(\r\n?|\n)$/, '') : text;
+    },
+  };
+}

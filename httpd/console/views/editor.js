@@ -3,6 +3,7 @@
  * Browsers need seconds to show a line of some MiB. So a large value is shown in parts, of which only the current one is
  * in the area, and bytes that nobody has touched are never converted. */
 
+import {textOfBytes} from '../core/bytes.js';
 import {fill, h} from '../core/dom.js';
 import {formats} from '../core/formats.js';
 import {STRINGS_MAX, stringsOf} from '../core/strings.js';
@@ -71,8 +72,10 @@ function join(pieces) {
   return whole;
 }
 
-/** What the user has typed into a value: the editor shows it, and can continue with it later. */
-export function makeDraft(bytes, name) {
+/** What the user has typed into a value: the editor shows it, and can continue with it later. Bytes that are
+ * not text are always shown as hex. */
+export function makeDraft(bytes, wanted) {
+  const name = textOfBytes(bytes) === null ? 'hex' : wanted;
   return {name, bytes, parts: partsOf(bytes, name === 'hex'), current: 0};
 }
 

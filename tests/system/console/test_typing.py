@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """What the user types or chooses arrives whole."""
 
+import http.server
+import threading
 import time
 
 from selenium.webdriver.common.action_chains import ActionChains
@@ -8,6 +10,7 @@ from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
 from support.lib.testing import run_tests
+from test_properties import Sources
 
 # Seconds before and within a composition. The syntax check runs 0.25 s after the last input.
 PAUSES = (0, 0), (0.1, 0.2), (0.22, 0.06)
@@ -142,6 +145,59 @@ class InputMethodTest(TypingTest):
             self.expect_saved(key, "é")
         # Chromium tries to keep the style of lines that it deletes, and reports that the page's policy forbids that.
         self.assertEqual([error for error in self.browser.errors() if "Applying inline style" not in error], [])
+
+
+class MergeTest(TypingTest):
+    def test_editor_gets_the_chosen_lines(self):
+        for base, mine, theirs, choice, preview, merged in (
+                ("a=1\nb=2", "\nmine=3", "a=1\nb=2\ntheirs=4", "Both", "theirs=4\nmine=3",
+                 "a=1\nb=2\ntheirs=4\nmine=3"),
+                ("\ufeffa\r\nb", "2", "\ufeffa\r\nc\r\n", "Their lines", "c", "\ufeffa\r\nc\r\n")):
+            self.begin("merged", base)
+            self.press(mine)
+            self.node.put("merged", theirs)
+            self.browser.click(".notice button", "Compare")
+            self.browser.click("dialog .choice", choice)
+            self.assertEqual(self.browser.find("dialog .choice:has(:checked) pre").text, preview)
+            self.browser.click("dialog button", "Merge both")
+            self.browser.wait(lambda: self.value() == merged.lstrip("\ufeff").replace("\r", ""), "the merged text")
+            if merged != theirs:
+                self.expect_saved("merged", merged)
+        self.assertFalse(self.browser.find("button", "Save").is_enabled())  # the bytes are theirs
+
+    def test_binary_value_of_another_client_is_shown_as_hex(self):
+        self.begin("binary", "a")
+        self.press("b")
+        self.node.put("binary", b"\xff")
+        self.browser.click(".notice button", "Compare")
+        self.browser.click("dialog button", "Take theirs")
+        self.browser.wait(lambda: self.value() == "ff", "their value")
+
+    def test_line_breaks_and_byte_order_marks(self):
+        cases = [  # the base, my text, their text, the choice in each conflict, and the result
+            ("", "m", "t", "both", "t\nm"),
+            ("", "m\r\n", "t", "both", "t\r\nm\r\n"),
+            ("a", "m", "t\n", "both", "t\nm"),
+            ("a", "m\n", "t", "theirs", "t"),
+            ("a\nb", "a", "a\nt", "both", "a\nt"),
+            ("a\nb", "a", "a\nt\n", "mine", "a"),
+            ("a\r\nb", "a\r\nb\r\nm", "a\r\nb\r\nt", "both", "a\r\nb\r\nt\r\nm"),
+            ("a\rb", "a\rb\rm", "a\rb\rt", "both", "a\rb\rt\rm"),
+            ("a\nb\nc", "m\nb\nc", "t\nb\nc\nd", "mine", "m\nb\nc\nd"),
+            ("a\nb\nc", "m\nb\nc\n", "t\nb\nc", "theirs", "t\nb\nc\n"),
+            ("a\nb", "m\nb", "a\nb\nt", None, "m\nb\nt"),
+            ("\ufeffa\n", "\ufeffm\n", "\ufefft\n", "both", "\ufefft\nm\n"),
+            ("a\n", "m\na\n", "\ufeffa\n", None, "\ufeffm\na\n"),
+        ]
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Sources))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        self.browser.open(f"http://127.0.0.1:{server.server_port}/core/")
+        for *texts, choice, merged in cases:
+            self.assertEqual(self.browser.driver.execute_script("""
+                const [texts, choice] = arguments;
+                return import('/core/merge.js').then(({mergeTexts}) => [mergeTexts(...texts).textOf([choice])])""",
+                                                                texts, choice), [merged], texts)
 
 
 if __name__ == "__main__":
