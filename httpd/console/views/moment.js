@@ -33,12 +33,13 @@ const stepOfTime = (begin, time) => Math.round(STEPS * (1 - Math.cbrt((Date.now(
 
 export function openMoment(place, address) {
   let current = address, begin = null;
+  let typed = null; // the moment that the field has chosen; setting the field would discard a half-typed number
   const choose = at => go('keys', current.key, {...current.options, show: null, at});
 
   const now = h('button', {onclick: () => choose(null)}, 'Now');
   const deleted = h('a', {class: 'right', href: addressOf('keys', '', {show: 'deleted'})}, 'Restore deleted keys');
-  const field = h('input', {type: 'datetime-local', step: 1, 'aria-label': 'Time',
-                            onchange: () => field.value && choose(atOf(new Date(field.value)))});
+  const field = h('input', {type: 'datetime-local', step: 1, 'aria-label': 'Time', required: true, onchange: chooseTyped,
+                            min: '1000-01-01T00:00', max: '9999-12-31T23:59'}); // a year is complete with four digits
   const slider = h('input', {type: 'range', min: 0, max: STEPS, 'aria-label': 'Time'});
   const title = h('span', {role: 'status'});
   const oldest = h('button', {hidden: true, onclick: () => choose(atOf(begin))}, 'Show the oldest state');
@@ -49,6 +50,13 @@ export function openMoment(place, address) {
     h('span', {class: 'faint label'}, 'Show keys as of'), now,
     choices.map(([text, ms]) => h('button', {onclick: () => choose(atOf(Date.now() - ms))}, text)),
     h('button', {onclick: chooseOther}, 'Other time …'), deleted), past);
+
+  function chooseTyped() {
+    if (!field.validity.valid)
+      return;
+    typed = atOf(new Date(field.value));
+    choose(typed);
+  }
 
   function chooseOther() {
     choose(atOf(Date.now()));
@@ -64,14 +72,19 @@ export function openMoment(place, address) {
   slider.addEventListener('change', () => choose(atOf(timeOfStep(begin, slider.value))));
 
   async function showPast(at) {
-    begin = await beginOfHistory();
     const isRevision = /^\d+$/.test(at), time = isRevision ? await timeOf(Number(at)) : new Date(at);
     if (isNaN(time))
       throw new Error('The URL contains an invalid time.');
+    if (at === current.options.at && at !== typed) {
+      field.value = time ? localText(time) : '';
+      typed = null;
+    }
+    begin = await beginOfHistory();
+    if (at !== current.options.at) // the responses for two moments may arrive in any order
+      return;
     oldest.hidden = isRevision || !begin || time >= begin;
     slider.hidden = !begin;
     fill(from, begin ? timeText(begin) : '');
-    field.value = time ? localText(time) : '';
     slider.value = stepOfTime(begin, Math.max(time, begin));
     slider.setAttribute('aria-valuetext', time ? timeText(time) : '');
     fill(title, oldest.hidden

@@ -200,5 +200,23 @@ class MergeTest(TypingTest):
                                                                 texts, choice), [merged], texts)
 
 
+class MomentTest(TypingTest):
+    def test_time_is_typed_slowly(self):
+        self.open("#/keys?at=2021-03-04T05:06:07Z")
+        field = self.browser.find(".moment input[type=datetime-local]")
+        self.browser.wait(lambda: field.get_property("value"), "the time")
+        self.browser.driver.execute_script("""
+            const now = fetch; // each response arrives after the next key
+            window.fetch = (...request) => new Promise(resolve => setTimeout(resolve, 150)).then(() => now(...request));
+            arguments[0].focus();""", field)
+        for key in "112520261045":  # the month, the day, the year, the hour and the minute
+            self.press(key)
+            time.sleep(0.1)
+        self.assertRegex(field.get_property("value"), "^2026-11-25T(10|22):45:07")
+        self.assertRegex(self.browser.driver.current_url, "at=2026-11-2")
+        self.browser.driver.back()
+        self.browser.wait(lambda: field.get_property("value").endswith(":04:07"), "the time before the last key")
+
+
 if __name__ == "__main__":
     run_tests()
