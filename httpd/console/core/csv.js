@@ -37,6 +37,8 @@ function readField(text, from, separator, fail) {
   }
 }
 
+const isFilled = field => /[^ ]/.test(field);
+
 /** The rows that are not empty: {fields, bare, isPadded, at}. The first character that can separate fields does. */
 function* rows(text, fail) {
   let separator = '';
@@ -53,37 +55,37 @@ function* rows(text, fail) {
       separator ||= ',;\t'.includes(text[at] ?? '\n') ? text[at] : '';
     }
     at += text.startsWith('\r\n', at) ? 2 : 1;
-    if (fields.some(field => field.trim()))
+    if (fields.some(isFilled))
       yield {fields, bare, isPadded, at: begin};
   }
 }
 
 const isNamed = (field, name) => field?.trim().toLowerCase() === name;
 
-/** Calls add({key, bytes}) for each row after the header, which may be key,value or value,key. */
-export function readCsv(text, add, fail) {
+/** Calls add({key, bytes}) for each row after the header, which may be key,value or value,key, and note(loss) for what the
+ * user may not expect. It calls recognize() as soon as it has found the header. */
+export function readCsv(text, {add, note, recognize, fail}) {
   let order = null, isPadded = false;
   for (const row of rows(text, fail)) {
-    const {at} = row, fields = isPadded ? row.bare : row.fields, hasThirdColumn = row.bare.slice(2).some(field => field.trim());
+    const {at} = row, fields = isPadded ? row.bare : row.fields, hasThirdColumn = row.fields.slice(2).some(isFilled);
     if (!order && isNamed(fields[0], 'sep=')) // Excel
       continue;
     if (!order) {
+      ({isPadded} = row);
+      order = ['key', 'value'].map(name => fields.slice(0, 2).findIndex(field => isNamed(field, name)));
+      if (order.includes(-1))
+        throw fail(at, 'expected the header key,value');
+      recognize();
       if (hasThirdColumn)
         throw fail(at, 'there are more than two columns: keep only "key" and "value".');
-      ({isPadded} = row);
-      order = [fields.findIndex(field => isNamed(field, 'key')), fields.findIndex(field => isNamed(field, 'value'))];
-      if (order.includes(-1) || Math.max(...order) > 1)
-        throw fail(at, 'expected JSON, or CSV with the header key,value');
       continue;
     }
     if (fields.length < 2)
       throw fail(at, 'the value is missing.');
     if (hasThirdColumn)
       throw fail(at, 'there are more than two columns: a value that contains the separator must be in double quotes.');
-    try {
-      add({key: keyOfText(fields[order[0]]), bytes: new TextEncoder().encode(fields[order[1]])});
-    } catch (error) {
-      throw fail(at, error.message);
-    }
+    if (row.isPadded && !isPadded && fields.some((field, index) => field !== row.bare[index]))
+      note('a space beside the separator, which will be stored. With the header “key, value”, such spaces are removed');
+    add({key: keyOfText(fields[order[0]]), bytes: new TextEncoder().encode(fields[order[1]])}, at);
   }
 }

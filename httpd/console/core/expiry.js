@@ -3,17 +3,45 @@
  * A key stays in a lease that can have several keys. The lease of a key that was written with `ttl` ends with the next
  * write, so this key gets the time that was left. */
 
-import {list, readLease} from './api.js';
-import {endAfter, keyOf, orderOf} from './bytes.js';
+import {list, Problem, readLease} from './api.js';
+import {endAfter, keyOf, orderOf, readable} from './bytes.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
+import {listLeases} from './leases.js';
+import {readablePrefixes} from './scope.js';
 
 /** @typedef {{id?: string, ttl_s?: number, end?: number, keys_count?: number}} Lease `end` is a time of Date.now(). */
 /** @typedef {{key: string, revision: number}} Version */
 
-const PAGE = 1000; // keys of a list
-const UNITS = new Map([['ms', .001], ['', 1], ['s', 1], ['m', 60], ['h', 3600], ['d', 86400]]);
+const PAGE = 1000; // lines of a list
+const UNITS = [86400, 3600, 60, 1, .001]; // seconds
+const DURATION = new RegExp(`^${['d', 'h', 'm', 's', 'ms'].map(unit => `(?:(\\d+(?:\\.\\d+)?)${unit})?`).join('')}$`);
 const TTL_MAX_S = 366 * 86400;
+
+/* ---- rules that the shell has, too (repl/commands/plan/) ---- */
+
+/** Whether the key is that of a lock or an election of etcd. Only its client may write it.
+ * @param {string} key
+ * @param {string} [id] of its lease */
+export const isEtcdLock = (key, id = '') => /^\d+$/.test(id) && key.endsWith(`/${BigInt(id).toString(16)}`);
+
+/** Whether the lease was made by the write of this revision, and so takes no other key. The node derives the id from it.
+ * @param {string | undefined} id
+ * @param {number} revision */
+export const isOwnLease = (id, revision) => BigInt(id ?? 0) / 1024n === BigInt(revision);
+
+/** The refusal to replace a key that expires with one that does not.
+ * @param {string} key */
+export const wouldBecomePermanent = key => new Problem(409,
+  `Nothing was written, because ${readable(key)} has a TTL or a lease. To replace it with a permanent key, delete it first.`);
+
+/** The seconds of a TTL as a PUT takes it, such as '90', '7d' or '1h30m', or null if it is not valid.
+ * @param {string} text */
+export function secondsOf(text) {
+  const counts = text.replace(/^[\d.]+$/, '$&s').match(DURATION)?.slice(1) ?? [];
+  const seconds = counts.reduce((sum, count, index) => sum + Number(count ?? 0) * UNITS[index], 0);
+  return seconds >= 1 && seconds <= TTL_MAX_S ? seconds : null;
+}
 
 /* ---- reading ---- */
 
@@ -55,7 +83,8 @@ export async function readLeaseIds(versions, at) {
       return readLeaseIds(versions, newest);
     for (const item of page.items.filter((/** @type {any} */ each) => wanted.has(keyOf(each))))
       found.set(keyOf(item), item);
-    left = page.more ? left.filter(({order}) => order > orderOf(page.next)) : [];
+    const last = page.more && orderOf(page.next);
+    left = page.more ? left.filter(({order}) => order > last) : [];
   }
   return found;
 }
@@ -63,11 +92,27 @@ export async function readLeaseIds(versions, at) {
 /** @param {Version[]} versions */
 const newestOf = versions => versions.reduce((newest, {revision}) => Math.max(newest, revision), 0);
 
+/** Those of the leases that a list shows, which needs fewer requests and no permission to write. Only a token that may read
+ * all keys gets the list. Each page begins at the next lease that is looked for.
+ * @param {string[]} ids */
+async function listedLeases(ids) {
+  const found = new Map();
+  let left = [...new Set(ids)].map(BigInt).sort((a, b) => a < b ? -1 : 1);
+  while (left.length && (await readablePrefixes())[0] === '') {
+    const {items, next} = await listLeases({after: left[0] - 1n, limit: Math.min(PAGE, left.length)});
+    for (const lease of items)
+      found.set(lease.id, {...lease, end: Date.now() + 1000 * lease.remaining_s});
+    const last = BigInt(next ?? 0);
+    left = next ? left.filter(id => id > last) : [];
+  }
+  return found;
+}
+
 /** The leases of those keys that have one. Of a lease that has ended, there is only the id, and `isEnded`.
  * @param {Map<string, {lease?: string}>} ids
  * @returns {Promise<Map<string, Lease & {isEnded?: boolean}>>} */
-async function leasesOf(ids) {
-  const known = new Map(), found = new Map();
+export async function leasesOf(ids) {
+  const known = await listedLeases([...ids.values()].flatMap(({lease}) => lease ?? [])), found = new Map();
   for (const [key, {lease: id}] of ids) {
     if (id && !known.has(id))
       known.set(id, await leaseOf(id) ?? {id, isEnded: true});
@@ -105,14 +150,6 @@ export async function readFormerLeases(versions) {
 
 /* ---- asking ---- */
 
-/** The seconds of a text such as '90', '15m' or '7d', or null if it is not a valid TTL.
- * @param {string} text */
-function secondsOf(text) {
-  const [, count, unit] = text.trim().match(/^(\d+(?:\.\d+)?) ?([a-z]*)$/) ?? [];
-  const seconds = Number(count) * (UNITS.get(unit) ?? NaN);
-  return seconds >= 1 && seconds <= TTL_MAX_S ? seconds : null;
-}
-
 /** Asks for a TTL. Resolves to the lease, to null for no expiry, or to undefined after Cancel.
  * @param {string} title
  * @param {string} text
@@ -123,7 +160,8 @@ export async function askForTtl(title, text) {
     h('p', {class: 'hint', id: 'ttl-hint'}, 'From 1 second to 366 days, for example 30s, 15m, 12h or 7d.'),
   ], [{value: 'never', text: 'Never expire'}, {value: 'set', text: 'Set TTL', kind: 'primary', isDisabled: true}]);
   const button = input.form.querySelector('.primary');
-  input.addEventListener('input', () => { button.disabled = secondsOf(input.value) === null; });
+  const seconds = () => secondsOf(input.value.trim().replace(/ (?=[a-z])/g, ''));
+  input.addEventListener('input', () => { button.disabled = seconds() === null; });
   input.addEventListener('keydown', (/** @type {KeyboardEvent} */ event) => {
     if (event.key !== 'Enter')
       return;
@@ -131,7 +169,7 @@ export async function askForTtl(title, text) {
     button.click();
   });
   const choice = await answer;
-  return choice === 'set' ? {ttl_s: Number(secondsOf(input.value))} : choice ? null : undefined;
+  return choice === 'set' ? {ttl_s: Number(seconds())} : choice ? null : undefined;
 }
 
 /** The same for deleted keys whose TTL is not known any more. Cancel ends what the user has begun. */

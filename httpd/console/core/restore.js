@@ -4,8 +4,8 @@ import {readable} from './bytes.js';
 import {ask, notify} from './dialog.js';
 import {showDifference} from './diff.js';
 import {h} from './dom.js';
-import {askForLostTtl, readFormerLeases} from './expiry.js';
-import {keysText, offerUndo, skippedText} from './undo.js';
+import {askForLostTtl, isEtcdLock, readFormerLeases} from './expiry.js';
+import {keysText, locksText, reportWritten} from './undo.js';
 import {undoWarning} from './undoable.js';
 import {writeAll} from './write.js';
 
@@ -38,30 +38,30 @@ function listOf(differences) {
     left > 0 && h('p', {class: 'hint'}, `and ${keysText(left)} more`));
 }
 
-/** What would happen: a summary, and a list of the keys. `names` may have other words for what happens to them. */
-export const describe = (differences, names = {}) => [summaryOf(differences, names), listOf(differences)];
+/** What would happen: a summary, and a list of the keys. `restored` may be another word for what happens to a missing key,
+ * and `same` is the number of further keys that do not differ. */
+export const describe = (differences, {same, ...names} = {}) => [summaryOf(differences, names), listOf(differences),
+  same > 0 && h('p', {}, `${keysText(same)} ${same === 1 ? 'is' : 'are'} identical already.`)];
 
-/* A deleted key joins its lease again. If that has ended, the user decides. */
-async function leasesOfDeleted(differences) {
+/* Restores `old`, where the key is still `now`. A key that exists keeps its present expiry, and a deleted key joins its
+ * lease again. If that has ended, the user decides. */
+async function write(differences) {
   const leases = await readFormerLeases(differences.filter(({old, now}) => old && !now)
     .map(({key, old}) => ({key, revision: old.revision})));
-  const ended = [...leases.keys()].filter(key => leases.get(key).isEnded);
-  const chosen = ended.length > 0 && await askForLostTtl();
-  ended.forEach(key => leases.set(key, chosen));
-  return leases;
-}
-
-/* Restores `old`, where the key is still `now`. A key that exists keeps its present expiry. */
-async function write(differences) {
-  const leases = await leasesOfDeleted(differences);
-  const done = await writeAll(differences.map(({key, old, now}) =>
-    ({key, bytes: old?.bytes ?? null, revision: now?.revision ?? 0, lease: leases.get(key), before: now})));
-  const kept = differences.length - done.length;
-  const text = `Restored: ${keysText(done.length)}.` + (kept ? ` ${skippedText(kept)}` : '');
-  if (done.length)
-    offerUndo(text, done);
-  else
-    notify(text);
+  const wanted = differences.filter(({key}) => !isEtcdLock(key, leases.get(key)?.id)), done = [];
+  const chosen = wanted.some(({key}) => leases.get(key)?.isEnded) && await askForLostTtl();
+  const changes = wanted.map(({key, old, now}) => ({key, bytes: old?.bytes ?? null, revision: now?.revision ?? 0, before: now,
+    lease: leases.get(key)?.isEnded ? chosen : leases.get(key)}));
+  if (wanted.length < differences.length)
+    notify(locksText(differences.length - wanted.length));
+  try {
+    await writeAll(changes, written => done.push(...written));
+  } catch (error) {
+    if (done.length)
+      reportWritten('Restored', done, changes.length, false);
+    throw error;
+  }
+  reportWritten('Restored', done, changes.length, true);
 }
 
 const warningOf = differences => undoWarning({keys: differences.length,

@@ -12,7 +12,9 @@ const QUICK = 20; // keys that are restored before anybody could read a dialog
 export const keysText = count => count === 1 ? '1 key' : `${count.toLocaleString()} keys`;
 
 /** @param {number} count of the keys that were not written because of a conflict */
-export const skippedText = count => `Skipped ${keysText(count)} that another client changed in the meantime.`;
+const skippedText = count => `Skipped ${keysText(count)} that another client changed in the meantime.`;
+
+export const locksText = count => `Skipped ${keysText(count)} of etcd’s locks and elections.`;
 
 /* Runs undo(write), where write(changes) is writeAll with a count. Returns the text for the user. */
 async function undoAll(total, undo) {
@@ -60,6 +62,16 @@ export function offerUndo(text, done, onUndone = () => {}) {
     await write(done.filter(({movedFrom}) => back.has(movedFrom)).map(reverse));
     onUndone();
   });
+}
+
+/** Says how many of `count` changes writeAll has made. If it has ended normally, the others had a conflict. */
+export function reportWritten(verb, done, count, isComplete) {
+  const text = isComplete ? `${verb}: ${keysText(done.length)}.${count > done.length ? ` ${skippedText(count - done.length)}` : ''}`
+    : `${verb}: ${done.length.toLocaleString()} of ${keysText(count)}.`;
+  if (done.length)
+    offerUndo(text, done);
+  else
+    notify(text);
 }
 
 async function countDeleted(ranges) {

@@ -1,37 +1,39 @@
 /* The questions before a key or a folder is copied or renamed. */
 
 import {go} from '../core/address.js';
-import {keyOfText, readable} from '../core/bytes.js';
-import {planCopy, writeCopies} from '../core/copy.js';
-import {ask} from '../core/dialog.js';
+import {readable} from '../core/bytes.js';
+import {isSame, planCopy, writeCopies} from '../core/copy.js';
+import {ask, notify} from '../core/dialog.js';
 import {h} from '../core/dom.js';
+import {countKeys} from '../core/folder.js';
 import {describe} from '../core/restore.js';
-import {keysText, offerUndo} from '../core/undo.js';
-
-/** The key for a name that was edited. What the user has left of the old name keeps its bytes, even if they are not text.
- * @param {string} text
- * @param {string} from */
-function keyOfName(text, from) {
-  const old = new Map(from.split('/').map(part => [readable(part), part]));
-  return text.split('/').map(part => old.get(part) ?? keyOfText(part)).join('/');
-}
+import {keysText, locksText, offerUndo} from '../core/undo.js';
+import {keyOfName, nameInput} from './placing.js';
 
 /** @param {string} verb
  * @param {string} from
  * @param {boolean} isFolder */
 async function askForName(verb, from, isFolder) {
-  const input = h('input', {id: 'new-name', class: 'mono', value: readable(from), required: true, autocomplete: 'off',
-                            autocapitalize: 'off', spellcheck: 'false'});
+  const input = nameInput('new-name', from, {required: true, pattern: '.*\\S.*', title: 'The name must not be empty.'});
   const answer = ask(`${verb} ${readable(from)}`, [h('label', {for: 'new-name'}, 'New name'), input,
     h('p', {class: 'hint'}, isFolder ? 'All keys are written in one transaction and keep their TTL or lease.'
       : 'The key keeps its TTL or lease.'),
   ], [{value: 'write', text: verb, kind: 'primary'}]);
   const end = input.value.length - Number(isFolder);
   input.setSelectionRange(input.value.slice(0, end).lastIndexOf('/') + 1, end);
-  if (!await answer)
-    return null;
-  const to = keyOfName(input.value, from);
-  return isFolder && !to.endsWith('/') ? `${to}/` : to;
+  return await answer ? keyOfName(input.value, from, isFolder) : null;
+}
+
+/** Asks only if a key with another value or expiry is overwritten.
+ * @param {import('../core/copy.js').Copy[]} copies
+ * @param {string} to
+ * @param {boolean} isFolder */
+async function mayOverwrite(copies, to, isFolder) {
+  const differences = copies.filter(copy => !isSame(copy)).map(({source, key, before}) => ({key, old: source, now: before}));
+  const taken = differences.filter(({now}) => now).length;
+  return !taken || await ask(`Overwrite ${isFolder ? `${keysText(taken)} in ` : ''}${readable(to)}?`,
+    describe(differences, {restored: 'created', same: copies.length - differences.length}),
+    [{value: 'overwrite', text: 'Overwrite', kind: 'danger'}]);
 }
 
 /** @param {string} from
@@ -40,17 +42,31 @@ export async function askToCopy(from, {isFolder, isMove}) {
   const to = await askForName(isMove ? 'Rename' : 'Copy', from, isFolder);
   if (!to)
     return;
-  const copies = await planCopy(from, to, isFolder);
-  const taken = copies.filter(({before}) => before).map(({source, key, before}) => ({key, old: source, now: before}));
-  if (taken.length && !await ask(`Overwrite ${isFolder ? `${keysText(taken.length)} in ` : ''}${readable(to)}?`, describe(taken),
-    [{value: 'overwrite', text: 'Overwrite', kind: 'danger'}]))
+  const {copies, locks} = await planCopy(from, to, isFolder);
+  if (!await mayOverwrite(copies, to, isFolder))
     return;
-  const done = await writeCopies(copies, isMove);
+  const done = await writeCopies(copies, isMove), [source, target] = [from, to].map(readable);
+  if (locks)
+    notify(locksText(locks));
   const show = (/** @type {string} */ key) => go('keys', key, {key: !isFolder && key.endsWith('/')});
-  show(to);
-  const {hash} = location;
-  offerUndo(`${isMove ? 'Renamed' : 'Copied'} ${readable(from)} to ${readable(to)}.`, done, () => {
-    if (location.hash === hash)
-      show(from);
-  });
+  const report = (/** @type {string} */ text) => {
+    show(to);
+    const {hash} = location;
+    offerUndo(text, done, () => location.hash === hash && show(from));
+  };
+  if (!done.length)
+    return notify(`Nothing was written, because ${target} is already a copy of ${source}.`);
+  if (!isMove || !isFolder)
+    return report(`${isMove ? 'Renamed' : 'Copied'} ${source} to ${target}.`);
+  /* A transaction cannot require that a folder has no further keys, so they are counted afterwards. */
+  let text = `Moved ${keysText(copies.length)} from ${source} to ${target}.`;
+  try {
+    const {count} = await countKeys(from, {at: done[0].written});
+    if (count > locks)
+      text += ` ${source} still has ${keysText(count - locks)} that another client added in the meantime.`;
+    else if (!count)
+      text = `Renamed ${source} to ${target}.`;
+  } finally {
+    report(text);
+  }
 }

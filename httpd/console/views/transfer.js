@@ -4,13 +4,16 @@ import {lines, Problem} from '../core/api.js';
 import {isEqual, keyOf, readable} from '../core/bytes.js';
 import {ask, notify, withProgress} from '../core/dialog.js';
 import {download, h} from '../core/dom.js';
-import {readEntries} from '../core/entries.js';
-import {commonFolder} from '../core/folder.js';
+import {commandFor, readEntries} from '../core/entries.js';
+import {revisionAt} from '../core/events.js';
+import {leasesOf} from '../core/expiry.js';
+import {planImport} from '../core/plan.js';
 import {readAll} from '../core/present.js';
 import {describe} from '../core/restore.js';
 import {readableParts} from '../core/scope.js';
-import {keysText, offerUndo, skippedText} from '../core/undo.js';
-import {writeAll} from '../core/write.js';
+import {keysText, reportWritten} from '../core/undo.js';
+import {checkSizes, writeAll} from '../core/write.js';
+import {askForPlace, fileNameOf} from './placing.js';
 
 const FILE_MAX = 256 << 20; // the page keeps the file and what it replaces in memory
 
@@ -21,34 +24,43 @@ const pause = () => new Promise(resolve => setTimeout(resolve, 20)); // until th
 
 const isEnd = line => 'count' in line && 'more' in line;
 
+/** Completes the lines of the keys that expire: `expiring` has their {lease} by the index in `parts`. As in the shell, there is no
+ * `ttl` if the token may not read the lease, or if the lease has ended since a moment in the past. */
+async function addExpiry(parts, expiring, isPast) {
+  for (const [index, {id, remaining_s: left, isEnded}] of await leasesOf(expiring)) {
+    const ttl = left !== undefined || isEnded && !isPast ? `,"ttl":${Math.max(1, Math.ceil(left ?? 0))}` : '';
+    parts[index] = `${parts[index].slice(0, -2)},"lease":${id}${ttl}}\n`;
+  }
+}
+
 /** All lines, as of one moment. The last one shows a reader that nothing is missing. */
-async function readLines(folder, at, {signal, show}) {
-  const parts = [], prefixes = await readableParts(folder);
-  let count = 0;
-  for (let after; ;) {
+async function readLines(folder, moment, {signal, show}) {
+  const parts = [], expiring = new Map(), prefixes = await readableParts(folder);
+  let at = moment && await revisionAt(moment, folder); // a node lists leases only at a revision, not at a time
+  for (let after; prefixes.length; show(keysText(parts.length))) {
     let end = null;
-    for await (const line of lines('/kv', {prefix: prefixes[0], after, at}, {signal}))
+    for await (const {lease, ...line} of lines('/kv', {prefix: prefixes[0], after, at, leases: true}, {signal})) {
+      if (lease)
+        expiring.set(parts.length, {lease});
       if (isEnd(line))
         end = line;
       else
         parts.push(JSON.stringify(line) + '\n');
+    }
     if (!end)
       throw new Problem(0, 'The node’s response ended unexpectedly.');
-    count += end.count;
     if (!end.more)
       prefixes.shift();
-    if (!prefixes.length)
-      return [...parts, JSON.stringify({count, more: false, next: null, revision: end.revision}) + '\n'];
     [after, at] = [end.more ? keyOf(end, 'next') : null, end.revision];
-    show(keysText(count));
   }
+  await addExpiry(parts, expiring, Boolean(moment));
+  return [...parts, JSON.stringify({count: parts.length, more: false, next: null, revision: at}) + '\n'];
 }
 
 /** Saves the keys that begin with `folder` in a file, perhaps as of the moment `at`. */
 export async function exportFolder(folder, {at} = {}) {
   const parts = await withProgress(`Exporting ${nameOf(folder)}`, progress => readLines(folder, at, progress));
-  const name = nameOf(folder).replace(/[^\p{L}\p{N}.-]+/gu, '_').replace(/^[._]+|_+$/g, '');
-  download(new Blob(parts, {type: 'application/x-ndjson'}), `${name || 'keys'}.ndjson`);
+  download(new Blob(parts, {type: 'application/x-ndjson'}), `${fileNameOf(folder)}.ndjson`);
   notify(`Exported: ${keysText(parts.length - 1)}.`);
 }
 
@@ -65,62 +77,15 @@ async function chooseFile(folder) {
     return null;
   const [file] = input.files;
   if (file.size > FILE_MAX)
-    throw new Problem(413, `This file is too large for a browser. Use: conure-repl import ${file.name}`);
+    throw new Problem(413, `This file is too large for a browser. Use “${commandFor(file.name)}”.`);
   return file;
 }
 
-/** The entries with the keys that they will have, or null. The file may come from another folder. */
-async function placeEntries(folder, entries) {
-  const from = commonFolder([...entries.keys()]), [example] = entries.keys();
-  const placed = key => folder + key.slice(from.length);
-  if (from.startsWith(folder))
-    return entries;
-  const answer = await ask('Where do these keys belong?', [
-    h('p', {}, 'The keys in this file are not in ', h('strong', {class: 'mono'}, readable(folder)),
-      '. The first one is ', h('strong', {class: 'mono'}, readable(example)), '.'),
-  ], [
-    {value: 'same', text: `Keep the names: ${readable(example)}`},
-    {value: 'here', text: `Import into this folder: ${readable(placed(example))}`, kind: 'primary'},
-  ]);
-  return answer === 'here' ? new Map([...entries].map(([key, bytes]) => [placed(key), bytes])) : answer && entries;
-}
-
-/** What the entries change: those of core/restore.js, where `old` is the value in the file. */
-async function compare(entries, {signal, show}) {
-  const now = await readAll([...entries.keys()], done => {
-    signal.throwIfAborted();
-    show(`Comparing with the current values: ${keysText(done)}`, done / entries.size);
-  });
-  return [...entries].map(([key, bytes]) => ({key, old: {bytes}, now: now.get(key) ?? null}))
-    .filter(({old, now: present}) => !present || !isEqual(old.bytes, present.bytes));
-}
-
-async function confirm(file, {entries, notes, differences}) {
-  const same = entries.size - differences.length;
+async function confirm(file, {changes, same, notes}) {
   return await ask(`Import ${file.name}`, [
     notes.length > 0 && h('ul', {class: 'problem'}, notes.map(note => h('li', {}, note))),
-    describe(differences, {restored: 'created'}),
-    same > 0 && h('p', {}, `${keysText(same)} will be skipped, because the stored value is identical.`),
-  ], differences.length ? [{value: 'import', text: `Import ${keysText(differences.length)}`, kind: 'primary'}] : []);
-}
-
-/** Writes the changes, and adds them to `done`. Returns the error if there was one. */
-function write(differences, done) {
-  const changes = differences.map(({key, old, now}) =>
-    ({key, bytes: old.bytes, revision: now?.revision ?? 0, before: now}));
-  return withProgress('Importing', async ({signal, show}) => {
-    let count = 0;
-    try {
-      await writeAll(changes, written => {
-        done.push(...written);
-        show(`${(count += written.length).toLocaleString()} of ${keysText(changes.length)}`, count / changes.length);
-        signal.throwIfAborted();
-      });
-      return null;
-    } catch (error) {
-      return error;
-    }
-  });
+    describe(changes.map(change => ({key: change.key, old: change, now: change.before})), {restored: 'created', same}),
+  ], changes.length ? [{value: 'import', text: `Import ${keysText(changes.length)}`, kind: 'primary'}] : []);
 }
 
 async function askToContinue(error, done) {
@@ -131,30 +96,42 @@ async function askToContinue(error, done) {
   ], [{value: 'continue', text: 'Continue', kind: 'primary'}]);
 }
 
-/** The differences that are left. The outcome of the request that has failed may be unknown. */
-async function withoutDone(differences) {
-  const entries = new Map(differences.map(({key, old}) => [key, old.bytes]));
-  const left = new Set((await withProgress('Importing', progress => compare(entries, progress))).map(({key}) => key));
-  return differences.filter(({key}) => left.has(key));
-}
-
-async function writeUntilDone(differences) {
-  const done = [];
-  for (let left = differences; ; left = await withoutDone(left)) {
-    const error = await write(left, done);
-    if (!error || !await askToContinue(error, done))
-      return {done, isComplete: !error};
+/** The changes that are left. The request that has failed may have been applied: then its changes are added to `done`. */
+async function withoutDone(changes, done) {
+  const known = new Set(done.map(({key}) => key)), open = changes.filter(({key}) => !known.has(key)), left = [];
+  const present = await readAll(open.map(({key}) => key));
+  for (const change of open) {
+    const stored = present.get(change.key);
+    if (stored && stored.revision !== change.revision && isEqual(stored.bytes, change.bytes))
+      done.push({...change, written: stored.revision});
+    else
+      left.push(change);
   }
+  return left;
 }
 
-function report({done, isComplete}, count) {
-  const kept = isComplete ? count - done.length : 0;
-  const text = `Imported: ${isComplete ? keysText(done.length) : `${done.length.toLocaleString()} of ${keysText(count)}`}.` +
-    (kept ? ` ${skippedText(kept)}` : '');
-  if (done.length)
-    offerUndo(text, done);
-  else
-    notify(text);
+async function writeUntilDone(changes) {
+  const done = [];
+  const write = isFirst => withProgress('Importing', async ({signal, show}) => {
+    if (isFirst)
+      await checkSizes(changes);
+    await writeAll(isFirst ? changes : await withoutDone(changes, done), written => {
+      done.push(...written);
+      show(`${done.length.toLocaleString()} of ${keysText(changes.length)}`, done.length / changes.length);
+      signal.throwIfAborted();
+    });
+  });
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      await write(isFirst);
+      return reportWritten('Imported', done, changes.length, true);
+    } catch (error) {
+      if (!done.length && error.status >= 400 && error.status < 500) // the node would refuse it again
+        throw error;
+      if (!await askToContinue(error, done))
+        return reportWritten('Imported', done, changes.length, false);
+    }
+  }
 }
 
 /** Lets the user choose a file, shows what it changes, and stores its keys. */
@@ -162,14 +139,18 @@ export async function importFolder(folder) {
   const file = await chooseFile(folder);
   if (!file)
     return;
-  const {entries: found, notes} = await withProgress(`Reading ${file.name}`, async () => {
+  const {entries, notes} = await withProgress(`Reading ${file.name}`, async () => {
     await pause();
-    return readEntries(new Uint8Array(await file.arrayBuffer()));
+    return readEntries(new Uint8Array(await file.arrayBuffer()), file.name);
   });
-  const entries = await placeEntries(folder, found);
-  if (!entries)
+  const placed = await askForPlace(folder, [...entries.keys()], file.name);
+  if (!placed)
     return;
-  const differences = await withProgress(`Reading ${file.name}`, progress => compare(entries, progress));
-  if (await confirm(file, {entries, notes, differences}))
-    report(await writeUntilDone(differences), differences.length);
+  const plan = await withProgress(`Reading ${file.name}`, ({signal, show}) =>
+    planImport(new Map([...entries].map(([key, entry]) => [placed(key), entry])), count => {
+      signal.throwIfAborted();
+      show(`Comparing with the current values: ${keysText(count)}`, count / entries.size);
+    }));
+  if (await confirm(file, {...plan, notes: [...notes, ...plan.notes]}))
+    await writeUntilDone(plan.changes);
 }

@@ -12,6 +12,7 @@ foreach name : [
   'test_folder',
   'test_frame',
   'test_history',
+  'test_import_rules',
   'test_insight',
   'test_keys',
   'test_locks',

@@ -102,7 +102,7 @@ export const properties = {
     same(formats.hex.show(bytes), [...bytes].map(byte => (256 + byte).toString(16).slice(1)).join(' '), bytes);
   },
   invalidBase64IsRefusedWithItsLine() {
-    const text = JSON.stringify({key: 'k', value_base64: '!' + someText()});
+    const text = JSON.stringify([{key: 'k', value_base64: '!' + someText()}]);
     let message;
     try {
       readEntries(encode(text));
@@ -113,9 +113,10 @@ export const properties = {
   },
   filesRoundTrip() {
     const key = 'k' + someText(), value = someText(), quote = text => `"${text.replaceAll('"', '""')}"`;
-    const json = JSON.stringify({key, value});
-    for (const text of [json + '\n', `[${json}]`, `key,value\n${quote(key)},${quote(value)}\n`]) {
-      same([...readEntries(encode(text)).entries], [[keyOfText(key), encode(value)]], text);
+    const json = JSON.stringify({key, value}), listed = JSON.stringify([{key, value, revision: 1}]);
+    for (const text of [json + '\n', listed, `key,value\n${quote(key)},${quote(value)}\n`]) {
+      const found = [...readEntries(encode(text)).entries].map(([name, {bytes}]) => [name, bytes]);
+      same(found, [[keyOfText(key), encode(value)]], text);
       importOrRefuse(damaged(text));
     }
     importOrRefuse(JSON.stringify({[['kvs', 'key', 'key_base64'][random(3)]]: someJson(), value: someJson()}));

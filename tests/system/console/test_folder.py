@@ -90,6 +90,44 @@ class FolderTest(EditorTest):
         self.assertEqual([self.node.get(key) for key in ("from/free", "from/taken", "to/free", "to/taken")],
                          ["from/free", "other", None, "from/taken"])
 
+    def test_rename_names_the_keys_that_stay_behind(self):
+        self.put_all(["left/a", "left/b", "right/a"])
+        self.open("#/keys/left/")
+        self.copy("Rename", " right ")
+        self.browser.find("dialog", "Overwrite 1 key in right/?")
+        self.node.put("left/late", "")
+        self.browser.click("dialog .danger")
+        notice = self.browser.find(".notice", "Moved 2 keys from left/ to right/. left/ still has 1 key")
+        self.assertNotIn("Renamed", notice.text)
+        self.assertEqual([self.node.get(key) for key in ("right/b", "left/late")], ["left/b", ""])
+
+    def test_copy_shows_and_writes_only_what_differs(self):
+        for folder in "one", "two":
+            puts = [{"put": {"key": f"{folder}/{number:03}", "value": ""}} for number in range(150)]
+            revision = json.loads(self.node.ask("POST", "/txn", json.dumps({"then": puts})))["revision"]
+        self.node.put("one/149", "differs")
+        self.open("#/keys/one/")
+        self.copy("Copy", "two")
+        self.browser.find("dialog", "149 keys are identical")
+        self.assertEqual([line.text for line in self.browser.all("dialog summary")], ["~ two/149"])
+        self.browser.click("dialog .danger")
+        self.wait_for_value("two/149", "differs")
+        self.assertEqual(self.node.ask("GET", "/kv?prefix=two/").count(f'"revision":{revision}}}'), 149)
+
+    def test_copy_leaves_locks_and_expiring_targets_alone(self):
+        lease = self.node.grant()
+        for key in f"held/{lease:x}", "timed/a":
+            self.node.ask("PUT", f"/kv/{key}?lease={lease}", "")
+        self.node.put("held/a", "permanent")
+        self.open("#/keys/held/")
+        self.copy("Copy", "timed")
+        self.browser.find(".notice.error", "timed/a has a TTL or a lease")
+        self.copy("Rename", "free")
+        self.browser.find(".notice", "Skipped 1 key of etcd’s locks")
+        self.browser.find(".notice", "Moved 1 key")
+        self.assertEqual([self.node.get(key) for key in (f"held/{lease:x}", f"free/{lease:x}", "timed/a")],
+                         ["", None, ""])
+
     def test_cancelled_upload_keeps_what_was_typed(self):
         self.node.put("draft", "stored")
         self.open("#/keys/draft")
