@@ -1,15 +1,13 @@
-/* The frame of the console: which view is shown, the state of the node, the token, and the theme.
+/* The frame of the console: which view is shown, the token, and the theme.
  *
  * A view is a module in views/ with the function open(place, address). It fills the element, and returns
  * {show(address), close()}: the address has changed, but the view stays; another view follows. */
 
+import {access} from './core/access.js';
 import {addressOf, parseAddress} from './core/address.js';
-import {access, Problem} from './core/api.js';
-import {ask, notify, showProblem} from './core/dialog.js';
-import {fill, h, markOf} from './core/dom.js';
-import {every} from './core/live.js';
-import {plural} from './core/units.js';
-import {fetchCluster, isMember, problemsOf} from './views/health.js';
+import {act, ask, notify, report, showProblem} from './core/dialog.js';
+import {fill, h} from './core/dom.js';
+import {openState} from './views/state.js';
 
 const views = {
   keys: {title: 'Keys', load: () => import('./views/keys.js')},
@@ -25,6 +23,13 @@ let current = null; // {name, view}
 
 /* ---- views ---- */
 
+function closeView() {
+  current?.view.then(view => view?.close?.(), () => {}); // showView has shown the error
+  current = null;
+  place.className = '';
+  fill(place);
+}
+
 async function showView() {
   const address = parseAddress(location.hash);
   const name = Object.hasOwn(views, address.view) ? address.view : 'keys';
@@ -32,15 +37,21 @@ async function showView() {
     (await current.view)?.show?.(address);
     return;
   }
-  (await current?.view)?.close?.();
-  const mine = current = {name, view: null};
+  closeView();
   document.title = `${views[name].title} – ConureDB`;
   for (const link of document.querySelectorAll('#views a'))
     link.toggleAttribute('aria-current', link.dataset.view === name);
+  if (access.refusal) {
+    fill(place, h('p', {class: 'problem'}, access.refusal), h('button', {type: 'button', onclick: askForToken}, 'Enter a token'));
+    askForToken();
+    return;
+  }
+  const mine = current = {name, view: null};
   mine.view = views[name].load().then(module => {
-    place.replaceChildren();
+    if (mine !== current)
+      return null;
     place.className = name;
-    return mine === current ? module.open(place, parseAddress(location.hash)) : null;
+    return module.open(place, parseAddress(location.hash));
   });
   mine.view.catch(error => {
     showProblem(place, error);
@@ -53,64 +64,45 @@ function showNavigation() {
     h('a', {href: `#/${name}`, 'data-view': name}, view.title)));
 }
 
-/* ---- the state of the node ---- */
-
-function describe(cluster) {
-  const {node_id: id, leader_id: leader} = cluster, problems = problemsOf(cluster);
-  const text = !isMember(cluster) ? `${id} is not a member` : !leader ? `${id} (no leader)`
-    : leader === id ? `${id} (leader)` : `${id} (follows ${leader})`;
-  return [problems[0]?.kind ?? 'good', text + (problems.length ? `, ${plural(problems.length, 'warning')}` : '')];
-}
-
-async function showState() {
-  let mark, text;
-  try {
-    [mark, text] = describe(await fetchCluster());
-  } catch (error) {
-    if (!(error instanceof Problem))
-      throw error;
-    [mark, text] = ['bad', error.status ? error.message : 'This node is not responding'];
-  }
-  fill(document.getElementById('state'), h('a', {href: '#/cluster'}, markOf(mark), text));
-}
-
 /* ---- the token ---- */
 
-async function changeToken(reason) {
-  const input = h('input', {type: 'password', id: 'token-text', autocomplete: 'off', spellcheck: 'false',
-                            placeholder: 'conure_…'});
+const INVALID = 'This token is invalid: it contains a space, a curly quote, an invisible character or another character that no ' +
+  'token has. Copy only the token itself.';
+
+/* It is not an action, because it may interrupt one. */
+async function askForToken() {
+  if (document.getElementById('token-text'))
+    return;
+  const input = h('input', {type: 'password', id: 'token-text', autocomplete: 'off', spellcheck: 'false', placeholder: 'conure_…'});
+  const problem = h('p', {class: 'problem', role: 'alert'});
+  input.addEventListener('input', () => {
+    problem.textContent = /[^!-~]/.test(input.value.trim()) ? INVALID : '';
+    input.setCustomValidity(problem.textContent);
+  });
   const answer = await ask('Access token', [
-    h('p', {}, reason),
-    h('label', {for: 'token-text'}, 'Token'), input,
+    h('p', {}, access.refusal || 'Enter another token, or leave the field empty to use none. Unsaved changes will be discarded.'),
+    h('label', {for: 'token-text'}, 'Token'), input, problem,
     h('p', {class: 'hint'}, 'The token is stored only in this browser tab. To create a token, run ',
       h('code', {}, 'conure-repl token create'), '.'),
   ], [{value: 'use', text: 'Use this token', kind: 'primary'}]);
-  if (answer !== 'use')
-    return false;
-  access.token = input.value.trim();
-  return true;
+  if (!answer)
+    return;
+  access.use(input.value.trim());
+  notify(access.token ? 'This tab now uses the token that you entered.' : 'This tab now uses no token.');
 }
 
-/* Several requests may need a token at once. After Cancel, only another view or the button asks again. */
-let asking = null;
-
-access.request = () => {
-  asking ??= changeToken(access.token ? 'The cluster rejected your token.' : 'This cluster requires an access token.')
-    .then(isChanged => {
-      asking = isChanged ? null : asking;
-      return isChanged;
-    });
-  return asking;
-};
-
-document.getElementById('token').addEventListener('click', async () => {
-  if (await changeToken('Enter the token for this browser tab, or leave the field empty to continue without a token.')) {
-    notify(access.token ? 'This tab now uses the token that you entered.' : 'This tab now uses no token.');
-    (await current?.view)?.close?.();
-    asking = current = null;
-    showView();
+/* Nothing stays that was read with the former token. */
+access.addEventListener('change', () => {
+  for (const dialog of document.querySelectorAll('dialog.question')) {
+    dialog.close('');
+    dialog.remove();
   }
+  fill(document.getElementById('notices'));
+  closeView();
+  showView();
 });
+
+document.getElementById('token').addEventListener('click', () => act(askForToken));
 
 /* ---- the theme ---- */
 
@@ -131,12 +123,10 @@ document.querySelector('.skip').addEventListener('click', event => {
   event.preventDefault(); // the address is that of the view
   place.focus();
 });
-addEventListener('hashchange', () => {
-  if (!document.querySelector('dialog'))
-    asking = null;
-  showView();
-});
+addEventListener('hashchange', showView);
+addEventListener('error', ({error}) => error && report(error));
+addEventListener('unhandledrejection', ({reason}) => report(reason));
 if (!location.hash)
   history.replaceState(null, '', addressOf('keys'));
 showView();
-setTimeout(every, 0, 5000, showState); // the view is requested first
+setTimeout(openState, 0, document.getElementById('state'), document.getElementById('outdated')); // the view is requested first

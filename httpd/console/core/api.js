@@ -2,11 +2,17 @@
  *
  * Reads have stale=true: the node answers from its own data, so the page costs the cluster nothing and
  * works without a leader. Changes depend on the revision that the user has seen, so old data do no harm.
- * A change is sent again until its outcome is known, which its Idempotency-Key makes safe. */
+ * A change is sent again until its outcome is known, which its Idempotency-Key makes safe. The user sees that, and can cancel. */
 
+import {access} from './access.js';
+import {actionSignal, showWait} from './action.js';
 import {bytesOf, keyOf, keyOfBytes} from './bytes.js';
+import {setDoubt} from './doubts.js';
 
+const OVERDUE_MS = 3000; // a node answers a read within milliseconds; after this time, the page says that it may be out of date
+const TIMEOUT_MS = 30000; // then the read fails, and the next poll uses another connection
 const REPEAT_MS = 20000; // the next leader is elected much sooner
+const GRACE_MS = 1000; // after Cancel, a change that is under way may still be answered, so that its outcome is known
 const BUSY_MS = 30; // a longer pause would be felt
 const KEYS = new Set(['key', 'prefix', 'start', 'end', 'after', 'delimiter']); // parameters that are keys (bytes.js)
 
@@ -19,17 +25,7 @@ export class Problem extends Error {
   }
 }
 
-/* ---- the token ---- */
-
-/* It is kept for this tab only, and is never part of an address. Other paths of a proxy may lead to other clusters. */
-const tokenName = () => 'token' + location.pathname.slice(0, -1);
-
-export const access = {
-  get token() { return sessionStorage.getItem(tokenName()) ?? ''; },
-  set token(text) { sessionStorage.setItem(tokenName(), text); },
-  /** Asks the user for a token, and resolves to whether there is a new one. Set by main.js. */
-  request: async () => false,
-};
+const silence = () => new Problem(0, 'The node is not responding.');
 
 /* ---- requests ---- */
 
@@ -65,25 +61,33 @@ async function problemOf(response) {
   }
 }
 
-async function fetchOnce(method, path, {query = {}, headers = {}, body, signal}) {
-  const own = {'X-Conure-Page': '1', ...access.token && {Authorization: `Bearer ${access.token}`}}; // httpd/http/origin.c
-  try {
-    return await fetch(target(path, query), {method, body, signal, headers: {...own, ...headers}});
-  } catch (error) {
-    if (error.name === 'AbortError')
-      throw error;
-    throw new Problem(0, 'The node is not responding.');
-  }
-}
-
-/** Sends a request, and returns the response. Asks for a token if one is needed. */
-export async function send(method, path, options = {}) {
-  const {token} = access, response = await fetchOnce(method, path, options);
-  if (response.status === 401 && (access.token !== token || await access.request())) // the tab may have a new token by now
-    return send(method, path, options);
+async function exchange(method, path, {query = {}, headers = {}, body}, signals) {
+  const {token, refusal} = access, signal = AbortSignal.any(signals.filter(Boolean));
+  if (refusal)
+    throw new Problem(401, refusal);
+  const own = {'X-Conure-Page': '1', ...token && {Authorization: `Bearer ${token}`}}; // httpd/http/origin.c
+  const response = await fetch(target(path, query), {method, body, signal, headers: {...own, ...headers}}).catch(() => {
+    throw signal.aborted ? signal.reason : silence();
+  });
+  if (response.status === 401)
+    access.reject(token);
   if (!response.ok)
     throw await problemOf(response);
   return response;
+}
+
+/** Sends a request that changes nothing, and returns the response. */
+export async function send(method, path, options = {}) {
+  const {query = {}, body, signal} = options, timeout = new AbortController();
+  const mayTakeLong = body || query.count_only || query.search; // these read many keys before the response begins
+  const timers = mayTakeLong ? [] : [setTimeout(() => setDoubt(timeout, silence()), OVERDUE_MS),
+                                     setTimeout(() => timeout.abort(silence()), TIMEOUT_MS)];
+  try {
+    return await exchange(method, path, options, [signal, actionSignal(), timeout.signal]);
+  } finally {
+    timers.forEach(timer => clearTimeout(timer));
+    setDoubt(timeout, null);
+  }
 }
 
 /** A read from the node's own data, which contains at least our own changes. */
@@ -98,21 +102,35 @@ async function sendRead(path, options) {
   }
 }
 
-/** A change. 502 to 504, or no answer, say that it must be repeated. */
-export async function change(method, path, options = {}) {
-  const end = Date.now() + REPEAT_MS;
-  const id = keyOfBytes(crypto.getRandomValues(new Uint8Array(16)));
-  const headers = {'Idempotency-Key': id, ...options.headers};
+/** A change, which is part of an action (action.js). After 502 to 504, or no answer, it is repeated, unless it is
+ * sent `once`. If it fails but may still take effect, the status of the problem is 504. */
+export async function change(method, path, {once = false, ...options} = {}) {
+  const end = Date.now() + (once ? 0 : REPEAT_MS), cancel = actionSignal(), giveUp = new AbortController();
+  const headers = {...!once && {'Idempotency-Key': keyOfBytes(crypto.getRandomValues(new Uint8Array(16)))}, ...options.headers};
+  const cancelled = new Promise(resolve => cancel?.addEventListener('abort', resolve));
+  cancelled.then(() => pause(GRACE_MS)).then(() => isUnderWay && giveUp.abort(silence()));
+  let isUnderWay = false, isUnknown = false;
+  cancel?.throwIfAborted();
   for (let ms = 100; ; ms = Math.min(2 * ms, 2000)) {
     try {
-      const response = await send(method, path, {...options, headers});
+      isUnderWay = true;
+      const response = await exchange(method, path, {...options, headers}, [giveUp.signal]).finally(() => { isUnderWay = false; });
       written = Math.max(written, Number(response.headers.get('X-Conure-Revision') ?? 0));
+      showWait('');
       writes.dispatchEvent(new Event('change'));
       return response;
     } catch (error) {
-      if (![0, 502, 503, 504].includes(error.status) || Date.now() + ms > end)
+      if (![0, 502, 503, 504].includes(error.status))
         throw error;
-      await pause(ms);
+      isUnknown ||= error.status !== 503; // with 503, the node says that it has done nothing
+      const isLast = Date.now() + ms > end;
+      if (!isLast) {
+        showWait(error.message);
+        await Promise.race([pause(ms), cancelled]);
+      }
+      if (isLast || cancel?.aborted)
+        throw isUnknown ? new Problem(504, 'The node did not confirm the change, but it may still take effect. ' +
+          `Check the result before you try again. ${error.message}`) : isLast ? error : cancel.reason;
     }
   }
 }
@@ -121,8 +139,8 @@ export async function getJson(path, query = {}, options = {}) {
   return (await send('GET', path, {...options, query})).json();
 }
 
-export async function postJson(path, object) {
-  const response = await change('POST', path, {body: JSON.stringify(object)});
+export async function postJson(path, object, options) {
+  const response = await change('POST', path, {...options, body: JSON.stringify(object)});
   return (response.headers.get('Content-Type') ?? '').includes('json') ? response.json() : response.text();
 }
 
@@ -150,7 +168,9 @@ export async function* textLines(response) {
         await pause(0);
         begin = performance.now();
       }
-      const {value, done} = await reader.read();
+      const {value, done} = await reader.read().catch(error => {
+        throw error.name === 'AbortError' ? error : silence();
+      });
       if (done)
         return;
       const texts = value.split('\n');

@@ -1,54 +1,38 @@
 /* Questions to the user, and short messages that disappear. */
 
+import {actionSignal, nextStep, openProgress} from './action.js';
 import {fill, h, keepFocus} from './dom.js';
 
 /** Shows a dialog, and resolves to the `value` of the button that was pressed, or to null (Escape). The content is a
- * list of elements. `actions`: {value, text, kind}, where the kind may be 'primary' or 'danger'; the last one is the
- * default. */
+ * list of elements. `actions`: {value, text, kind}, where the kind may be 'primary' or 'danger'. Enter presses the last one,
+ * unless that is dangerous. */
 export function ask(title, content, actions) {
   return new Promise(resolve => {
+    const cancel = h('button', {value: '', type: 'button', onclick: () => dialog.close('')}, 'Cancel');
     const buttons = actions.map(({value, text, kind = '', isDisabled}) =>
       h('button', {value, class: kind, disabled: isDisabled}, text));
-    const dialog = h('dialog', {'aria-labelledby': 'dialog-title'},
-      h('form', {method: 'dialog'},
-        h('h2', {id: 'dialog-title'}, title),
-        content,
-        h('div', {class: 'actions'}, h('button', {value: '', type: 'button', onclick: () => dialog.close('')}, 'Cancel'),
-          buttons)));
+    const dialog = h('dialog', {class: 'question', 'aria-labelledby': 'dialog-title'},
+      h('form', {method: 'dialog'}, h('h2', {id: 'dialog-title'}, title), content, h('div', {class: 'actions'}, cancel, buttons)));
     dialog.addEventListener('close', () => {
       dialog.remove();
+      nextStep(1);
       resolve(dialog.returnValue || null);
     });
+    nextStep(-1);
     document.body.append(dialog);
     dialog.showModal();
-    if (!dialog.querySelector('input, select, textarea'))
-      (dialog.querySelector('.irreversible ~ .actions button') ?? buttons.at(-1))?.focus(); // Enter confirms, unless there is a warning
+    if (!dialog.querySelector('input:not([type=checkbox], [type=radio]), select, textarea'))
+      (dialog.querySelector('.danger, .irreversible') ? cancel : buttons.at(-1) ?? cancel).focus();
   });
 }
 
-/** Shows how far the function is, and a button that stops it. It is called with {signal, show(text, part)}, where the part is
- * between 0 and 1 if it is known. The page asks before it is closed. */
+/** Shows how far a step of an action is, and a button that stops it. The function is called with {signal, show(text, part)}. */
 export async function withProgress(title, run) {
-  const stop = new AbortController(), text = h('p', {role: 'status'}), bar = h('progress', {'aria-labelledby': 'progress-title'});
-  const dialog = h('dialog', {'aria-labelledby': 'progress-title'}, h('h2', {id: 'progress-title'}, title), bar, text,
-    h('div', {class: 'actions'}, h('button', {type: 'button', onclick: () => stop.abort()}, 'Stop')));
-  const keep = event => event.preventDefault();
-  dialog.addEventListener('cancel', event => {
-    event.preventDefault();
-    stop.abort();
-  });
-  addEventListener('beforeunload', keep);
-  document.body.append(dialog);
-  dialog.showModal();
+  nextStep();
   try {
-    return await run({signal: stop.signal, show(words, part) {
-      text.textContent = words;
-      if (part !== undefined)
-        bar.value = part;
-    }});
+    return await run(openProgress(title));
   } finally {
-    removeEventListener('beforeunload', keep);
-    dialog.remove();
+    nextStep();
   }
 }
 
@@ -81,16 +65,33 @@ export function notify(text, {action, isError = false} = {}) {
     wait();
 }
 
+/** Shows an error as a notice, unless the user has stopped the request, or the frame already asks for a token. */
+export function report(error) {
+  if (error.name !== 'AbortError' && error.status !== 401)
+    notify(error.message, {isError: true});
+}
+
 /** Runs a function, and shows the error if it fails. */
 export async function attempt(fn) {
   try {
     return await fn();
   } catch (error) {
-    if (error.name !== 'AbortError')
-      notify(error.message, {isError: true});
+    report(error);
     if (!('status' in error) && error.name !== 'AbortError')
       console.error(error);
     return undefined;
+  }
+}
+
+/** The same for a function that asks a question or changes something (action.js). */
+export async function act(fn) {
+  if (actionSignal())
+    return undefined;
+  nextStep(1);
+  try {
+    return await attempt(fn);
+  } finally {
+    nextStep(-1);
   }
 }
 

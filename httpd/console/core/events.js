@@ -64,11 +64,11 @@ export async function readChanges(query, fn, options) {
   return until;
 }
 
-/** The same back from the present, in parts that become larger: {changes, until}, where `until` is the last revision of
+/** The same back from the present, or from query.until, in parts that become larger: {changes, until}, where `until` is the last revision of
  * the part. So the latest changes are found at once, however long the history is. */
 export async function* readBackwards(query, options) {
   const {oldest_revision: oldest, applied_index: applied} = await getJson('/status');
-  let until = applied, size = FIRST_PART, first = oldest + 1; // the state of the oldest revision is known, not its changes
+  let until = query.until ?? applied, size = FIRST_PART, first = oldest + 1; // the state of the oldest revision is known, not its changes
   do {
     const changes = [], from = Math.max(first, until - size + 1);
     try {
@@ -112,14 +112,18 @@ export async function revisionAt(at, prefix = '') {
 
 const isSame = (a, b) => a && b && (a.revision === b.revision || (a.bytes && b.bytes && isEqual(a.bytes, b.bytes)));
 
-/** The keys that are different now, of {prefix} or {key}: {key, old, now, isExpired, time, firstTime}. `old` and `now` are
- * {revision, bytes}, or null if there was or is no such key. The times are those of its last and first change. */
-export async function differencesSince(revision, where, options) {
+/** Returns {revision, read()}. Each read returns the keys that are different now, of {prefix} or {key}: {key, old, now, isExpired,
+ * time, firstTime}. `old` and `now` are {revision, bytes}, or null if there was or is no such key. The times are those of its last
+ * and first change. */
+export function differencesSince(revision, where, options) {
   const found = new Map();
-  await readChanges({...where, from: revision + 1}, change => {
-    const {key, isExpired, time} = change;
-    const {old, firstTime} = found.get(key) ?? {old: change.previous, firstTime: time};
-    found.set(key, {key, old, now: change.isDeleted ? null : change, isExpired, time, firstTime});
-  }, options);
-  return [...found.values()].filter(({old, now}) => (old || now) && !isSame(old, now));
+  let reached = revision;
+  return {revision, async read() {
+    reached = await readChanges({...where, from: reached + 1}, change => {
+      const {key, isExpired, time} = change;
+      const {old, firstTime} = found.get(key) ?? {old: change.previous, firstTime: time};
+      found.set(key, {key, old, now: change.isDeleted ? null : change, isExpired, time, firstTime});
+    }, options);
+    return [...found.values()].filter(({old, now}) => (old || now) && !isSame(old, now));
+  }};
 }

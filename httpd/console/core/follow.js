@@ -1,9 +1,9 @@
 /* Keeps a view current. Each second, a short request asks the node which of the view's keys have changed, so an idle folder
  * is not read again, however large it is and however busy the rest of the store is. */
 
-import {access, send, textLines, writes} from './api.js';
+import {send, textLines, writes} from './api.js';
 import {keyOf} from './bytes.js';
-import {every} from './live.js';
+import {DONE, every} from './live.js';
 import {readableParts} from './scope.js';
 
 const POLL_MS = 1000; // leaves another second for reading and drawing
@@ -49,20 +49,25 @@ async function changedReadableKeys(where, after) {
  * @param {Where} where
  * @param {(touches: (prefix: string) => boolean) => unknown} refresh */
 export function follow(where, refresh) {
-  let reached = 0, isEnded = false;
-  /** @type {string | null} */
-  let refused = null; // this token is not sent again: the node logs refusals, and blocks an address with many
-  const stop = every(POLL_MS, async () => {
-    const {token} = access;
-    if (token === refused)
-      return;
-    const {keys, revision} = await changedReadableKeys(where, reached).catch(error => {
-      refused = [401, 403].includes(error.status) ? token : null;
-      return {keys: null, revision: 0}; // the view shows the problem if it has it, too
-    });
-    if (!isEnded && keys?.length !== 0)
+  let reached = 0, isShown = false, isEnded = false;
+  /** @param {string[] | null} keys */
+  const show = async keys => {
+    if (!isEnded)
       await refresh(prefix => keys?.some(key => key.startsWith(prefix)) ?? true);
-    reached = revision;
+    isShown = true;
+  };
+  const stop = every(POLL_MS, async () => {
+    const changed = await changedReadableKeys(where, reached).catch(async error => {
+      if (!isShown) // a node without a leader refuses watches, but still serves its keys
+        await show(null);
+      if (error.status !== 403) // a token that may not watch the keys may not read them either, which the view has said
+        throw error;
+    });
+    if (!changed)
+      return DONE;
+    if (changed.keys?.length !== 0)
+      await show(changed.keys);
+    reached = changed.revision;
   }, writes);
   return () => {
     isEnded = true;

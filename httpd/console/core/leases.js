@@ -1,7 +1,8 @@
 /* Locks and leases. Their ids have up to 64 bits, which a number of JavaScript cannot represent, so they are texts here. */
 
-import {change, send} from './api.js';
+import {change, list, send} from './api.js';
 import {keyOf, keyOfText, readable} from './bytes.js';
+import {readableParts} from './scope.js';
 
 const parse = line => JSON.parse(line.replace(/"(id|lease|next|fence)":(\d+)/g, '"$1":"$2"'));
 
@@ -26,6 +27,26 @@ export async function listLocks(query, options) {
 
 /** A page of leases: {items, next}, where an item is {id, ttl_s, remaining_s, keys_count}. */
 export const listLeases = (query, options) => readPage('/leases', query, options);
+
+/** The keys of a lease that the token may read. GET /leases/ID names only the first ones, and a list of leases none. */
+export async function keysOfLease({id, keys = [], keys_count: count}) {
+  if (keys.length === count)
+    return keys.map(record => keyOf(record));
+  const parts = await Promise.all((await readableParts('')).map(prefix => list('/kv', {prefix, lease: id})));
+  return parts.flatMap(({items}) => items.map(item => keyOf(item)));
+}
+
+/** The locks that a lease holds or waits for: {name, client, isOwner}. Only the list of locks says so. */
+export async function locksOfLease(id) {
+  const found = [];
+  for (const prefix of await readableParts(''))
+    for (let page = {next: undefined}; page.next !== null;) {
+      page = await listLocks({prefix, after: page.next});
+      for (const {name, owner, queue} of page.items)
+        found.push(...[owner, ...queue].filter(({lease}) => lease === id).map(each => ({name, client: each.client, isOwner: each === owner})));
+    }
+  return found;
+}
 
 /** Deletes the lease and its keys. If it is that of a lock, the next in the queue gets the lock. This also works for a lock
  * with a name such as '..', which no browser sends as a part of a path. */

@@ -1,10 +1,15 @@
 /* What is repeated while the page is visible. Nothing keeps a connection open: a browser has only six of them for all
  * tabs of a node, and hidden tabs cost the node nothing. */
 
+import {setDoubt} from './doubts.js';
+
 const DUE_MS = 250; // the pause during a series of events, such as the writes of an import
 
+/** A repeated function returns this if it need not be called again. */
+export const DONE = Symbol('done');
+
 /** Calls the function now, and then `ms` after its end, until the returned function is called. The event 'change' of `source`
- * ends the pause early.
+ * ends the pause early. If the function throws, the frame shows the error until a later call succeeds.
  * @param {number} ms
  * @param {() => unknown} fn
  * @param {EventTarget} [source] */
@@ -16,9 +21,13 @@ export function every(ms, fn, source) {
       return;
     [isRunning, isDue] = [true, false];
     try {
-      await fn();
+      if (await fn() === DONE)
+        end();
+      setDoubt(run, null);
     } catch (error) {
-      if (!('status' in error))
+      if (!isEnded && error.name !== 'AbortError')
+        setDoubt(run, error);
+      if (!('status' in error) && error.name !== 'AbortError')
         console.error(error);
     }
     isRunning = false;
@@ -29,13 +38,15 @@ export function every(ms, fn, source) {
     isDue = true;
     run();
   };
-  source?.addEventListener('change', hurry);
-  document.addEventListener('visibilitychange', run);
-  run();
-  return () => {
+  const end = () => {
     isEnded = true;
     clearTimeout(timer);
+    setDoubt(run, null);
     source?.removeEventListener('change', hurry);
     document.removeEventListener('visibilitychange', run);
   };
+  source?.addEventListener('change', hurry);
+  document.addEventListener('visibilitychange', run);
+  run();
+  return end;
 }

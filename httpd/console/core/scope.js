@@ -1,8 +1,12 @@
-/* What the token may read. A node refuses a list or watch that reaches beyond one of the token's prefixes, so the page asks for
+/* What the token may do. A node refuses a list or watch that reaches beyond one of the token's prefixes, so the page asks for
  * each of them. */
 
-import {access, getJson} from './api.js';
+import {access} from './access.js';
+import {getJson} from './api.js';
 import {keyOfText, orderOf} from './bytes.js';
+
+/** @typedef {{read: string[], write: string[], cluster: boolean}} Rights */
+/** @typedef {{write: string} | {cluster: true}} Need `write` is a key, the name of a lock, or a prefix of all that is changed. */
 
 /** The prefixes in the order of their keys, without those that lie inside another.
  * @param {string[]} prefixes */
@@ -15,17 +19,42 @@ export function outermost(prefixes) {
   return found;
 }
 
-/** @type {{token: string, prefixes: Promise<string[]>} | null} */
+/** @type {Promise<Rights> | null} */
 let known = null; // the rights of a token never change
 
-/** [''] if the token may read all keys, or if the node does not tell. */
-export function readablePrefixes() {
-  if (known?.token !== access.token || !known) {
-    const prefixes = getJson('/whoami').then(({read = ['']}) => outermost(read.map(keyOfText)));
-    prefixes.catch(() => { known = null; });
-    known = {token: access.token, prefixes};
+access.addEventListener('change', () => { known = null; });
+
+/** All rights if the node does not tell, as for an etcd user. */
+function readRights() {
+  if (!known) {
+    known = getJson('/whoami').then(({read = [''], write = [''], cluster = true}) =>
+      ({read: outermost(read.map(keyOfText)), write: write.map(keyOfText), cluster}));
+    known.catch(() => { known = null; });
   }
-  return known.prefixes;
+  return known;
+}
+
+export const readablePrefixes = async () => (await readRights()).read;
+
+/** @param {Need} need */
+export async function isAllowed(need) {
+  const {write, cluster} = await readRights();
+  return 'write' in need ? write.some(prefix => need.write.startsWith(prefix)) : cluster;
+}
+
+/** Whether the token may change any key with this prefix.
+ * @param {string} folder */
+export async function mayWriteIn(folder) {
+  return (await readRights()).write.some(prefix => folder.startsWith(prefix) || prefix.startsWith(folder));
+}
+
+/** Returns the element, which disappears if the token lacks the right. While the rights cannot be read, the frame shows why, and
+ * the element stays.
+ * @param {Need | {writeIn: string}} need
+ * @param {HTMLElement} element */
+export function ifAllowed(need, element) {
+  ('writeIn' in need ? mayWriteIn(need.writeIn) : isAllowed(need)).then(yes => element.classList.toggle('forbidden', !yes), () => {});
+  return element;
 }
 
 /** The token's prefixes inside this one. Without any, it is the prefix itself, which the node serves or refuses.

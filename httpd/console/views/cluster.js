@@ -1,10 +1,12 @@
 /* The nodes: who leads, what is wrong, how many may still fail, and the last 15 minutes. The address is #/cluster; the
  * option `node` says whose plots are shown. */
 
-import {getJson} from '../core/api.js';
+import {getJson, writes} from '../core/api.js';
+import {act} from '../core/dialog.js';
 import {fill, h, markOf} from '../core/dom.js';
+import {doubting, mainDoubt} from '../core/doubts.js';
 import {every} from '../core/live.js';
-import {timeText} from '../core/time.js';
+import {ifAllowed} from '../core/scope.js';
 import {describeMajority, fetchCluster, isMember, majorityOf, problemsOf, votersOf} from './health.js';
 import {openLoad} from './load.js';
 import {addNode} from './members.js';
@@ -25,10 +27,13 @@ function join(before, answer) {
   return answer;
 }
 
+/** [mark, text]. Good news may be out of date, so it is not shown while the page doubts it. */
 function titleOf(cluster, problems) {
   if (problems.length)
-    return problems.length === 1 ? '1 problem needs attention' : `${problems.length} problems need attention`;
-  return cluster.members.length === 1 ? 'The node is healthy' : `All ${cluster.members.length} nodes are healthy`;
+    return [problems[0].kind, problems.length === 1 ? '1 problem needs attention' : `${problems.length} problems need attention`];
+  if (mainDoubt())
+    return ['bad', 'The current state is unknown'];
+  return ['good', cluster.members.length === 1 ? 'The node is healthy' : `All ${cluster.members.length} nodes are healthy`];
 }
 
 function describe(cluster, problems) {
@@ -39,14 +44,14 @@ function describe(cluster, problems) {
 }
 
 export function open(place, address) {
-  const title = h('h1', {}, 'Cluster'), summary = h('div'), age = h('p', {class: 'problem'});
+  const title = h('h1', {}, 'Cluster'), summary = h('div');
   const nodes = h('div', {class: 'nodes'});
   const history = h('section', {'aria-label': 'The last 15 minutes'}), cards = new Map();
   const store = h('section', {class: 'store', 'aria-label': 'Store size', hidden: true});
   const load = h('section', {class: 'load', 'aria-label': 'Load', hidden: true}), showLoad = openLoad(load);
   let cluster = null, plots = null;
-  const add = h('button', {type: 'button', onclick: () => cluster && addNode(cluster).then(update)}, 'Add a node');
-  place.append(h('div', {class: 'bar'}, h('div', {role: 'status'}, title), add), age, summary, nodes, load, store, history);
+  const add = ifAllowed({cluster: true}, h('button', {type: 'button', onclick: () => cluster && act(() => addNode(cluster))}, 'Add a node'));
+  place.append(h('div', {class: 'bar'}, h('div', {role: 'status'}, title), add), summary, nodes, load, store, history);
 
   function showNodes() {
     for (const id of cards.keys())
@@ -56,40 +61,41 @@ export function open(place, address) {
       }
     for (const member of cluster.members) {
       if (!cards.has(member.id)) {
-        cards.set(member.id, makeCard(member.id, update));
+        cards.set(member.id, makeCard(member.id));
         nodes.append(cards.get(member.id).element);
       }
       cards.get(member.id).show(member, cluster);
     }
   }
 
-  function show() {
-    const problems = problemsOf(cluster), text = titleOf(cluster, problems);
-    const mark = markOf(problems[0]?.kind ?? 'good');
+  function showTitle() {
+    if (!cluster)
+      return;
+    const [kind, text] = titleOf(cluster, problemsOf(cluster)), mark = markOf(kind);
     if (title.textContent !== text) // a screen reader says it
       fill(title, mark, text);
     else
       title.firstChild.className = mark.className;
-    fill(summary, describe(cluster, problems));
+  }
+
+  function show() {
+    showTitle();
+    fill(summary, describe(cluster, problemsOf(cluster)));
     showNodes();
     plots ??= openPlots(history);
     plots.show(cluster, address.options.node);
   }
 
   async function update() {
-    try {
-      cluster = join(cluster, await fetchCluster({since: cluster?.time_ms ?? 0}));
-      age.textContent = '';
-    } catch (error) {
-      age.textContent = error.message + (cluster ? ` This page was last updated at ${timeText(cluster.time_ms)}.` : '');
-      return;
-    }
+    cluster = join(cluster, await fetchCluster({since: cluster?.time_ms ?? 0}));
     show();
   }
 
   const updateLoad = async () => showLoad((await getJson('/load')).members);
 
-  const stops = [every(POLL_MS, update), every(POLL_MS, updateLoad), openStore(store)];
+  doubting.addEventListener('change', showTitle);
+  const stops = [every(POLL_MS, update, writes), every(POLL_MS, updateLoad), openStore(store),
+                 () => doubting.removeEventListener('change', showTitle)];
   return {
     show(next) {
       address = next;

@@ -5,6 +5,7 @@ import {addressOf} from '../core/address.js';
 import {readPreview, readTime} from '../core/details.js';
 import {attempt} from '../core/dialog.js';
 import {fill, h, shareOf} from '../core/dom.js';
+import {revisionAt} from '../core/events.js';
 import {leaseOf, readLeaseIds} from '../core/expiry.js';
 import {Folder} from '../core/folder.js';
 import {every} from '../core/live.js';
@@ -93,11 +94,12 @@ export function openContents(place, prefix, at) {
 
   /* What fails is tried again by the next call. */
   async function complete() {
-    const unknown = rows.filter(row => !row.isFolder && row.lease === undefined), ids = await readLeaseIds(unknown, at);
+    const unknown = rows.filter(row => !row.isFolder && row.lease === undefined);
+    const ids = await readLeaseIds(unknown, at && unknown.length ? await revisionAt(at, prefix) : undefined); // leases need a revision
     for (const row of unknown)
       row.lease = ids.get(row.key)?.lease ?? null;
     const unread = rows.filter(row => !row.isRead);
-    await Promise.allSettled([showTimes(), ...Array.from({length: READERS}, async () => {
+    await Promise.all([showTimes(), ...Array.from({length: READERS}, async () => {
       for (let row; (row = unread.shift());)
         if (row.element.isConnected)
           await readDetails(row, {at, signal: abort.signal});
@@ -131,11 +133,10 @@ export function openContents(place, prefix, at) {
     }
   }
 
-  /** Without sizes, the table is still useful, so a failure is not shown.
-   * @param {number} count of the folder's keys */
+  /** @param {number} count of the folder's keys */
   async function measure(count) {
     const isWanted = count <= MEASURED_MAX && (rows.some(row => row.isFolder) || !pages.hidden);
-    const usage = isWanted ? await readUsage(prefix, {limit: 1000, at}, {signal: abort.signal}).catch(() => null) : null;
+    const usage = isWanted ? await readUsage(prefix, {limit: 1000, at}, {signal: abort.signal}) : null;
     sizes = new Map(usage?.rows.map(row => [row.key, row]));
     showSizes();
   }

@@ -1,11 +1,13 @@
 /* A folder: what it contains, and what is done with all of its keys. */
 
-import {change} from '../core/api.js';
+import {change, writes} from '../core/api.js';
 import {endAfter, readable} from '../core/bytes.js';
-import {ask, attempt, showProblem} from '../core/dialog.js';
+import {act, ask, withProgress} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {countKeys, countReadable} from '../core/folder.js';
 import {follow} from '../core/follow.js';
+import {DONE, every} from '../core/live.js';
+import {ifAllowed} from '../core/scope.js';
 import {timeText} from '../core/time.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
 import {undoWarningOfFolder} from '../core/undoable.js';
@@ -17,24 +19,36 @@ import {openUsage, showOrders} from './usage.js';
 const DELETED_MAX = 16384, EXPIRING_MAX = 1024; // keys that a node deletes with one request, even on a full disk
 const RECOUNTED_MAX = 200000; // keys; counting reads them all, so more are not counted again after each change
 
-/** Deletes the keys in several steps if necessary, and returns the ranges with their revisions. */
-async function deleteFolder(prefix, onProgress) {
-  const ranges = [];
-  let limit = DELETED_MAX, count = 0;
-  for (;;) {
+/** Deletes the keys in several steps if necessary, and calls onDeleted(range, count) after each. The range has its revision. */
+async function deleteFolder(prefix, onDeleted) {
+  for (let limit = DELETED_MAX; ;) {
     const {next} = await countKeys(prefix, {limit});
     const range = next ? {start: prefix, end: endAfter(next)} : {prefix};
     try {
       const {deleted, revision} = await (await change('DELETE', '/kv', {query: range})).json();
-      ranges.push({...range, revision});
-      onProgress(count += deleted);
+      onDeleted({...range, revision}, deleted);
       if (!next)
-        return {count, ranges};
+        return;
     } catch (error) {
       if (error.status !== 413 || limit === EXPIRING_MAX)
         throw error;
       limit = EXPIRING_MAX;
     }
+  }
+}
+
+/* After an error or Stop, what was deleted until then is reported, too, and can be undone. */
+async function deleteAndReport(prefix) {
+  const ranges = [];
+  let count = 0;
+  try {
+    await withProgress(`Deleting ${readable(prefix)}`, ({show}) => deleteFolder(prefix, (range, deleted) => {
+      ranges.push(range);
+      show(keysText(count += deleted));
+    }));
+  } finally {
+    if (ranges.length)
+      offerUndoOfRanges(`Deleted ${keysText(count)} in ${readable(prefix)}.`, ranges);
   }
 }
 
@@ -62,38 +76,23 @@ export function openFolder(place, {key, options}) {
     ({count} = await countReadable(key, {at: options.at, signal: abort.signal}));
     state.textContent = keysText(count) + (count > RECOUNTED_MAX && !options.at ? ` (counted at ${timeText(Date.now())})` : '');
   };
-  const erase = async () => {
-    if (!await askToDelete(key))
-      return;
-    const {count: deleted, ranges} = await deleteFolder(key, done => { state.textContent = `Deleted: ${keysText(done)}`; });
-    offerUndoOfRanges(`Deleted ${keysText(deleted)} in ${readable(key)}.`, ranges);
-    await showCount();
-  };
-  const load = async () => {
-    await importFolder(key);
-    await showCount();
-  };
-  const button = (text, run, kind) => h('button', {type: 'button', class: kind, onclick: () => attempt(run)}, text);
+  const recount = () => { count = 0; }; // also a large folder is counted again after a write of this page
+  writes.addEventListener('change', recount, {signal: abort.signal});
+  const button = (text, run, kind) => h('button', {type: 'button', class: kind, onclick: () => act(run)}, text);
+  const erase = async () => await askToDelete(key) && deleteAndReport(key);
   const copy = isMove => askToCopy(key, {isFolder: true, isMove});
-  place.append(h('div', {class: 'bar summary-bar'}, state,
-    button('Export', () => exportFolder(key, options)), !options.at && button('Import …', load),
-    key && !options.at && [button('Copy …', () => copy(false)), button('Rename …', () => copy(true)),
-      button('Delete this folder', erase, 'danger')]));
+  place.append(h('div', {class: 'bar summary-bar'}, state, button('Export', () => exportFolder(key, options)),
+    !options.at && ifAllowed({writeIn: key}, button('Import …', () => importFolder(key))),
+    key && !options.at && [ifAllowed({writeIn: ''}, button('Copy …', () => copy(false))),
+      [button('Rename …', () => copy(true)), button('Delete this folder', erase, 'danger')].map(each => ifAllowed({write: key}, each))]));
   const contents = openContents(place, key, options.at);
   abort.signal.addEventListener('abort', contents.close);
-  const showFailure = error => {
-    if (error.status === 403)
-      fill(state); // views/tree.js says it
-    else if (error.name !== 'AbortError')
-      showProblem(state, error);
-    if (!options.at && (error.status === 0 || error.status >= 500))
-      throw error; // so that it is repeated
-  };
   const refresh = () => Promise.all([count > RECOUNTED_MAX || showCount(), contents.refresh()])
-    .then(() => contents.measure(count)).catch(showFailure);
-  if (options.at)
-    refresh();
-  else
-    abort.signal.addEventListener('abort', follow({prefix: key}, refresh));
+    .then(() => contents.measure(count)).catch(error => {
+      if (![400, 403, 410].includes(error.status))
+        throw error;
+      fill(state); // views/tree.js says it
+    });
+  abort.signal.addEventListener('abort', options.at ? every(1000, () => refresh().then(() => DONE)) : follow({prefix: key}, refresh));
   return {close: () => abort.abort()};
 }

@@ -6,14 +6,17 @@ import {duration, plural, size} from '../core/units.js';
 
 /* The same limits as in the alerts (deploy/monitoring/alerts.yml). */
 const DISK_FREE_BYTES = 2 * 1024 ** 3, DISK_FREE_PART = 0.1, RESTARTS = 2;
+const CRASHED_S = 900; // a daemon that has run for longer has recovered
+const LAG_MS = 3000; // a node that lags less counts as current
 
-/** The answer of GET /nodes. A removed node may never receive the new membership, and then still lists itself. */
+/** The answer of GET /nodes. A removed node may never receive the new membership, and then still lists itself.
+ * Without a leader, `applied_ms` is the time of the node's last change. */
 export async function fetchCluster(parameters) {
   const cluster = await getJson('/nodes', parameters);
-  const status = cluster.leader_id ? null : await getJson('/status').catch(() => null);
+  const status = cluster.leader_id ? null : await getJson('/status');
   if (status?.membership === 'removed')
     cluster.members = cluster.members.filter(member => member.id !== cluster.node_id);
-  return cluster;
+  return {...cluster, applied_ms: Date.parse(status?.applied_time) || 0};
 }
 
 /* ---- the majority ---- */
@@ -49,6 +52,13 @@ export function isMember(cluster) {
   return cluster.members.some(member => member.id === cluster.node_id);
 }
 
+/** Why the node that has answered may lack recent changes, or ''. */
+export function whyNotCurrent(cluster) {
+  const {node_id: id} = cluster, self = cluster.members.find(member => member.id === id);
+  return !self ? `${id} is not a member of the cluster.` : !cluster.leader_id ? `${id} has no leader, so it learns of no changes.`
+    : self.lag_ms > LAG_MS ? `${id} is ${entriesOf(self)} behind the leader.` : '';
+}
+
 function findLeader(cluster) {
   if (cluster.leader_id)
     return [];
@@ -65,7 +75,8 @@ function findSilent(cluster) {
       return `A member was added at ${member.address}, but has not started yet.`;
     const since = member.unreachable_since_ms;
     const last = since ? ` It was last seen ${duration(cluster.time_ms - since)} ago, at ${timeText(since)}.` : '';
-    return `${member.id} is unreachable.${last}` + (member.lag_entries ? ` It is ${entriesOf(member)} behind.` : '');
+    return `${member.id} is unreachable.${last}` + (member.lag_entries ? ` It is ${entriesOf(member)} behind.` : '') +
+      ' Start it, or read its log to learn why it has stopped. Replace it only if its disk is lost.';
   });
 }
 
@@ -103,15 +114,12 @@ function findFullDisks(cluster) {
   });
 }
 
-/* Only the samples of the last 15 minutes are known. The launcher counts from its own start. */
+/* Only the newest sample counts: the header has no others, and a raftd that crashes loses them. */
 function findRestarts(cluster) {
-  return cluster.members.filter(member => member.samples.length > 1).flatMap(({id, samples}) => {
-    const first = samples[0], last = samples.at(-1), time = duration(last.time_ms - first.time_ms);
-    const countOf = name => last.daemons[name].restarts - (first.daemons[name] ?? last.daemons[name]).restarts;
-    return Object.keys(last.daemons).filter(name => countOf(name) > RESTARTS).map(name =>
-      `${name} on ${id} keeps crashing: it was restarted ${countOf(name)} times within ${time}. ` +
-      'See the node’s log for the cause.');
-  });
+  return cluster.members.filter(member => member.reachable).flatMap(({id, samples}) => Object.entries(samples.at(-1)?.daemons ?? {})
+    .filter(([, {restarts, uptime_s: uptime}]) => restarts > RESTARTS && uptime < CRASHED_S)
+    .map(([name, {restarts, uptime_s: uptime}]) =>
+      `${name} on ${id} has crashed ${restarts} times, most recently ${duration(1000 * uptime)} ago. See the node’s log for the cause.`));
 }
 
 function findVersions(cluster) {

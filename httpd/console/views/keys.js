@@ -67,7 +67,7 @@ export function open(place, address) {
   };
   showPanel(address);
   if (!address.key && !Object.keys(address.options).length)
-    goHome().catch(() => {}); // the tree shows the problem
+    goHome().catch(() => {}); // the tree needs the same response, and shows the problem
   return {
     show(next) {
       above.forEach(part => part.show(next));

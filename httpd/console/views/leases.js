@@ -1,22 +1,21 @@
-/* All leases, with their keys. The address is #/leases/ID, where the list begins with this lease. */
+/* All leases, with their keys. The address is #/leases, where the option `after` selects a page, or #/leases/ID for one lease. */
 
 import {addressOf, go} from '../core/address.js';
 import {readLease} from '../core/api.js';
-import {keyOf, readable} from '../core/bytes.js';
-import {ask, attempt, notify, showProblem} from '../core/dialog.js';
+import {readable} from '../core/bytes.js';
+import {ask, attempt, notify} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
-import {listLeases, renew, revoke} from '../core/leases.js';
-import {every} from '../core/live.js';
+import {keysOfLease, listLeases, locksOfLease, renew, revoke} from '../core/leases.js';
+import {PAGE, paged} from '../core/pages.js';
+import {ifAllowed} from '../core/scope.js';
 import {keysText} from '../core/undo.js';
-import {action, cell, countDown, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
+import {action, cell, countDown, keepShowing, makePageLinks, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
 
-const REFRESH_MS = 1000;
-const PAGE = 100; // there may be ten million
+export const listOfKeys = async lease => paged(h('ul', {class: 'keys-of-lease'}), await keysOfLease(lease), key =>
+  h('li', {}, h('a', {href: addressOf('keys', key, {key: key.endsWith('/')}), class: 'mono'}, readable(key))));
 
-/** The keys of a lease, of which the API names only the first ones. */
-export const listOfKeys = ({keys, keys_count: count}) => h('ul', {class: 'keys-of-lease'}, keys.map(record => keyOf(record)).map(key =>
-  h('li', {}, h('a', {href: addressOf('keys', key, {key: key.endsWith('/')}), class: 'mono'}, readable(key)))),
-count > keys.length && h('li', {}, `and ${keysText(count - keys.length)} more`));
+const lossOf = ({name, client, isOwner}) => h('p', {}, h('strong', {}, client || 'An unnamed client'),
+  isOwner ? ' loses the lock ' : ' loses its place in the queue of the lock ', h('strong', {}, readable(name)), '.');
 
 async function askToRevoke(id) {
   const lease = await readLease(id);
@@ -27,8 +26,8 @@ async function askToRevoke(id) {
   const {keys_count: count} = lease;
   const answer = await ask(`Revoke lease ${id}?`, [
     h('p', {}, count ? `Revoking the lease immediately deletes ${keysText(count)}:` : 'No keys are attached to this lease.'),
-    listOfKeys(lease),
-    h('p', {}, 'If a client uses this lease to hold or wait for a lock, the client loses the lock or its place in the queue.'),
+    await listOfKeys(lease),
+    (await locksOfLease(id)).map(lossOf),
   ], [{value: 'revoke', text: count ? `Revoke and delete ${keysText(count)}` : 'Revoke', kind: 'danger'}]);
   if (!answer)
     return;
@@ -36,61 +35,57 @@ async function askToRevoke(id) {
   notify(`Revoked lease ${id}.`);
 }
 
-function makeRow({id, keys_count: count}, update) {
-  const details = h('details', {}, h('summary', {}, keysText(count)));
-  details.addEventListener('toggle', () => attempt(async () =>
-    details.append(listOfKeys(await readLease(id) ?? {keys: [], keys_count: 0}))), {once: true});
-  const run = fn => async () => {
-    await fn(id);
-    await update();
-  };
+function makeRow(lease) {
+  const {id, keys_count: count} = lease, keys = h('div');
+  const details = h('details', {ontoggle: () => details.open && attempt(async () => fill(keys, await listOfKeys(lease)))},
+    h('summary', {}, keysText(count)), keys);
   return h('tr', {}, h('th', {scope: 'row', class: 'mono'}, id),
     cell('Keys', count ? details : h('span', {class: 'faint'}, 'none')), cell('Time left', timeLeft()),
-    h('td', {}, h('div', {class: 'bar'}, action('Renew', id, run(renew)), action('Revoke …', id, run(askToRevoke)))));
+    h('td', {}, ifAllowed({writeIn: ''},
+      h('div', {class: 'bar'}, action('Renew', id, () => renew(id)), action('Revoke …', id, () => askToRevoke(id))))));
 }
 
-/** The id before this one, after which the list begins with it. */
-const before = id => /^[1-9]\d*$/.test(id) ? String(BigInt(id) - 1n) : '';
+/** {items, next}: the lease with this id, or else a page. */
+async function readLeases(id, after) {
+  if (!id)
+    return listLeases({limit: PAGE, after});
+  const {items} = await listLeases({limit: 1, after: id === '1' ? null : BigInt(id) - 1n});
+  return {items: items.filter(item => item.id === id), next: null};
+}
 
 export function open(place, address) {
-  let first = address.key;
-  const body = h('tbody'), state = h('p', {class: 'hint', role: 'status'});
-  const toFirst = h('a', {href: addressOf('leases'), hidden: true}, 'First page'), toNext = h('a', {hidden: true}, 'Next page');
-  const input = h('input', {type: 'search', id: 'lease-id', inputmode: 'numeric', value: first});
+  const body = h('tbody'), state = h('p', {class: 'hint', role: 'status'}), pages = makePageLinks();
+  const input = h('input', {type: 'search', id: 'lease-id', inputmode: 'numeric', onchange: () => go('leases', input.value.trim())});
+  let stop = () => {};
 
-  async function update() {
-    const shown = first;
-    if (shown && !before(shown)) {
-      body.replaceChildren();
-      setText(state, 'A lease ID is a positive integer.');
+  function show({key: id, options: {after}}) {
+    stop();
+    input.value = readable(id);
+    fill(body);
+    pages.show((id || after) && addressOf('leases'));
+    if (id && !(/^[1-9]\d*$/.test(id) && BigInt(id) < 1n << 63n)) {
+      setText(state, 'A lease ID is a positive integer with at most 19 digits.');
       return;
     }
-    try {
-      const {items, next} = await listLeases({limit: PAGE, after: before(shown)});
-      if (shown !== first)
-        return;
-      showRows(body, items, {textOf: ({id, keys_count: count}) => `${id} ${count}`, make: item => makeRow(item, update),
-                             update: setTimeLeft});
-      setText(state, items.length ? '' : first ? 'There are no leases with this ID or a higher one.' : 'There are no leases.');
-      [toFirst.hidden, toNext.hidden] = [!first, !next];
-      toNext.href = addressOf('leases', next && String(BigInt(next) + 1n));
-    } catch (error) {
-      showProblem(state, error);
-    }
+    stop = keepShowing(() => readLeases(id, after), ({items, next}) => {
+      showRows(body, items, {textOf: item => `${item.id} ${item.keys_count}`, make: makeRow, update: setTimeLeft});
+      setText(state, items.length ? '' : id ? `Lease ${id} has ended, or has never existed.` : `There are no ${after ? 'further ' : ''}leases.`);
+      pages.show((id || after) && addressOf('leases'), next && addressOf('leases', '', {after: next}));
+    }, state);
   }
 
-  input.addEventListener('change', () => go('leases', input.value.trim()));
   fill(place, h('h1', {}, 'Leases'),
     h('p', {class: 'hint'}, 'A lease expires unless its client renews it, and the keys attached to the lease are then deleted. ' +
       'Locks and keys with a TTL also use leases.'),
-    h('div', {class: 'bar'}, h('label', {for: 'lease-id'}, 'Start at ID'), input), state,
-    tableOf(['Lease', 'Keys', 'Time left'], body), h('div', {class: 'bar'}, toFirst, toNext));
-  const ends = [every(REFRESH_MS, update), countDown(body)];
+    h('div', {class: 'bar'}, h('label', {for: 'lease-id'}, 'Find a lease by ID'), input), state,
+    tableOf(['Lease', 'Keys', 'Time left'], body), pages.element);
+  show(address);
+  const stopCounting = countDown(body);
   return {
-    show(next) {
-      first = input.value = next.key;
-      update();
+    show,
+    close() {
+      stop();
+      stopCounting();
     },
-    close: () => ends.forEach(end => end()),
   };
 }

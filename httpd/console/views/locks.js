@@ -1,17 +1,16 @@
-/* All locks: who holds each, for how long, and who waits. The address is #/locks/TEXT, with a part of the name. */
+/* All locks: who holds each, for how long, and who waits. The address is #/locks/TEXT, with a part of the name. The option
+ * `after` selects a page. */
 
 import {addressOf, replaceAddress} from '../core/address.js';
 import {readLease} from '../core/api.js';
 import {keyOfText, readable} from '../core/bytes.js';
-import {ask, notify, showProblem} from '../core/dialog.js';
+import {ask, notify} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {listLocks, revoke} from '../core/leases.js';
-import {every} from '../core/live.js';
+import {ifAllowed} from '../core/scope.js';
 import {secondsText} from '../core/units.js';
 import {listOfKeys} from './leases.js';
-import {action, cell, countDown, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
-
-const REFRESH_MS = 1000;
+import {action, cell, countDown, keepShowing, makePageLinks, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
 
 const clientText = ({client, lease}) => client || `unnamed client (lease ${lease})`;
 
@@ -28,7 +27,7 @@ async function askToRelease({name, owner, queue}) {
       `its next renewal fails or its lease runs out, which takes at most ${secondsText(Math.ceil(lease.remaining_s))}.`),
     h('p', {}, next ? ['The next client in the queue, ', h('strong', {}, clientText(next)), ', acquires the lock immediately.']
       : 'No client is waiting, so the lock will be free.'),
-    lease.keys.length > 0 && [h('p', {}, 'These keys are attached to the same lease and will be deleted:'), listOfKeys(lease)],
+    lease.keys_count > 0 && [h('p', {}, 'These keys are attached to the same lease and will be deleted:'), await listOfKeys(lease)],
   ], [{value: 'release', text: 'Release', kind: 'danger'}]);
   if (!answer)
     return;
@@ -38,12 +37,8 @@ async function askToRelease({name, owner, queue}) {
 
 /* ---- the table ---- */
 
-function makeRow(lock, update) {
+function makeRow(lock) {
   const {name, owner, queue} = lock, title = readable(name);
-  const release = async () => {
-    await askToRelease(lock);
-    await update();
-  };
   return h('tr', {}, h('th', {scope: 'row', class: 'mono'}, title),
     cell('Held by', owner.client ? h('strong', {}, owner.client) : h('span', {class: 'faint'}, 'unnamed client'),
       h('div', {class: 'faint'}, `fencing token ${owner.fence}, `,
@@ -51,7 +46,7 @@ function makeRow(lock, update) {
     cell('Time left', timeLeft()),
     cell('Waiting', queue.length ? h('ol', {}, queue.map(client => h('li', {}, clientText(client))))
       : h('span', {class: 'faint'}, 'nobody')),
-    h('td', {}, action('Release …', title, release)));
+    h('td', {}, ifAllowed({write: name}, action('Release …', title, () => askToRelease(lock)))));
 }
 
 /* ---- searching ---- */
@@ -62,7 +57,7 @@ const lower = name => readable(name).toLowerCase();
  * node finds those that begin with the text. */
 function searcher() {
   let isPartial = false;
-  return async text => {
+  return async (text, after) => {
     if (!isPartial)
       try {
         const {items, next} = await listLocks({});
@@ -74,41 +69,36 @@ function searcher() {
           throw error;
         isPartial = true;
       }
-    return {...await listLocks({prefix: text}), isPartial};
+    return {...await listLocks({prefix: text, after}), isPartial};
   };
 }
 
-function stateText({items, next, isPartial}, text) {
-  if (!items.length)
-    return !text ? 'No client holds a lock.'
-      : `No client holds a lock whose name ${isPartial ? 'starts with' : 'contains'} this text.`;
-  return !next ? ''
-    : `These are the first ${items.length.toLocaleString()} locks. Enter a prefix to find others.`;
+function stateText({items, isPartial}, text) {
+  return items.length ? '' : !text ? 'No client holds a lock.'
+    : `No client holds a lock whose name ${isPartial ? 'starts with' : 'contains'} this text.`;
 }
 
 export function open(place, address) {
-  let text = address.key;
-  const search = searcher(), body = h('tbody'), state = h('p', {class: 'hint', role: 'status'});
-  const input = h('input', {type: 'search', id: 'lock-name', value: readable(text)});
+  const search = searcher(), body = h('tbody'), state = h('p', {class: 'hint', role: 'status'}), pages = makePageLinks();
+  const input = h('input', {type: 'search', id: 'lock-name', value: readable(address.key)});
+  let stop = () => {};
 
-  async function update() {
-    const searched = text;
-    try {
-      const found = await search(searched);
-      if (searched !== text)
-        return;
+  function show({key: text, options: {after}}) {
+    stop();
+    stop = keepShowing(() => search(text, after).catch(error => {
+      if (error.status === 403)
+        fill(body);
+      throw error;
+    }), found => {
       found.items.sort((a, b) => lower(a.name) < lower(b.name) ? -1 : 1);
       showRows(body, found.items, {
         textOf: ({name, owner, queue}) => JSON.stringify([name, owner.lease, queue]),
-        make: lock => makeRow(lock, update),
+        make: makeRow,
         update: (row, {owner}) => setTimeLeft(row, owner),
       });
       setText(state, stateText(found, text));
-    } catch (error) {
-      body.replaceChildren();
-      showProblem(state, error.status === 403 && !text
-        ? new Error('Your token does not have permission to list all locks. Enter a prefix that it may read, for example app/.') : error);
-    }
+      pages.show(after && addressOf('locks', text), found.next && addressOf('locks', text, {after: found.next}));
+    }, state, !text && 'Your token does not have permission to list all locks. Enter a prefix that it may read, for example app/.');
   }
 
   input.addEventListener('input', () => replaceAddress('locks', keyOfText(input.value)));
@@ -116,13 +106,14 @@ export function open(place, address) {
     h('p', {class: 'hint'}, 'This page lists the locks of the HTTP API. Locks of etcd clients are independent of these, even if ' +
       'the names are the same. An etcd lock appears under Keys, as a folder with the lock’s name.'),
     h('div', {class: 'bar'}, h('label', {for: 'lock-name'}, 'Find a lock'), input), state,
-    tableOf(['Lock', 'Held by', 'Time left', 'Waiting'], body));
-  const ends = [every(REFRESH_MS, update), countDown(body)];
+    tableOf(['Lock', 'Held by', 'Time left', 'Waiting'], body), pages.element);
+  show(address);
+  const stopCounting = countDown(body);
   return {
-    show(next) {
-      text = next.key;
-      update();
+    show,
+    close() {
+      stop();
+      stopCounting();
     },
-    close: () => ends.forEach(end => end()),
   };
 }

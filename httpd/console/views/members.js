@@ -1,12 +1,16 @@
 /* Adding, replacing and removing a node, and choosing the leader. Each dialog says what this does to the majority, and
  * refuses nothing that the API allows. `cluster` is an answer of GET /nodes. */
 
-import {getJson, postJson} from '../core/api.js';
-import {ask, attempt, notify, showProblem} from '../core/dialog.js';
+import {access} from '../core/access.js';
+import {getJson, postJson, Problem} from '../core/api.js';
+import {act, ask, attempt, notify, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {every} from '../core/live.js';
-import {isSameMachine, waysOf} from './command.js';
-import {describeMajority, majorityOf, votersOf} from './health.js';
+import {isSameMachine, raftAddressOf, waysOf} from './command.js';
+import {describeMajority, isMember, majorityOf, votersOf} from './health.js';
+
+/* The user has decided on the state that the dialog showed, so the change is not repeated when that state may have passed. */
+const changeMembers = (path, body) => postJson(path, body, {once: true});
 
 const warn = text => h('p', {class: 'problem', role: 'alert'}, text);
 
@@ -36,11 +40,10 @@ export async function removeNode(cluster, {id}) {
       others.filter(member => member.reachable).map(member =>
         [h('a', {href: `${member.http_url}/#/cluster`}, member.id), ' '])),
   ], [{value: 'remove', text: `Remove ${id}`, kind: 'danger'}]);
-  if (answer)
-    await attempt(async () => {
-      await postJson('/remove', {ID: id});
-      notify(`${id} was removed.`);
-    });
+  if (!answer)
+    return;
+  await changeMembers('/remove', {ID: id});
+  notify(`${id} was removed.`);
 }
 
 export async function makeLeader(cluster, {id}) {
@@ -48,11 +51,10 @@ export async function makeLeader(cluster, {id}) {
     h('p', {}, `The quorum does not change. ${describeMajority(majorityOf(votersOf(cluster)))}`), warnNow(cluster),
     h('p', {}, 'Writes pause briefly while the new leader takes over.'),
   ], [{value: 'transfer', text: `Make ${id} the leader`, kind: 'primary'}]);
-  if (answer)
-    await attempt(async () => {
-      await postJson('/transfer', {ID: id});
-      notify(`${id} is now the leader.`);
-    });
+  if (!answer)
+    return;
+  await changeMembers('/transfer', {ID: id});
+  notify(`${id} is now the leader.`);
 }
 
 /* ---- add, replace ---- */
@@ -75,24 +77,28 @@ function waitFor(id, isNew, tell, onend) {
 }
 
 function nextId({members}) {
-  const [, name, number] = members.at(-1).id.match(/^(.*?)(\d*)$/);
+  const [, name, number] = members.findLast(member => member.http_url).id.match(/^(.*?)(\d*)$/);
   for (let next = Number(number || 1) + 1; ; next++)
     if (!members.some(member => member.id === name + next))
       return name + next;
 }
 
-/** For a node that was started without seeds. */
-function joinForm(id) {
-  const address = h('input', {id: 'raft-address', placeholder: '10.0.0.4:7001', spellcheck: 'false'});
+function problemOfId({members}, id) {
+  if (members.some(member => member.id === id))
+    return `${id} is already a member. Choose another ID. If the disk of ${id} is lost, cancel and choose Replace.`;
+  return /^[\w.-]{1,64}$/.test(id) ? '' : 'The ID must consist of 1 to 64 ASCII letters, digits, dots, underscores or hyphens.';
+}
+
+/** For a node that cannot ask to be added: it has no seeds, or the cluster requires a token and has no cluster key. */
+function joinForm(id, address, isNeeded) {
   const answer = h('div');
-  const join = async () => {
-    fill(answer, 'Adding the node …');
-    await postJson('/join', {ID: id.value.trim(), RaftAddr: address.value.trim()}).then(() => fill(answer), error =>
-      showProblem(answer, error));
-  };
-  return h('details', {}, h('summary', {}, 'Add a node that is already running without seeds'),
+  const join = () => changeMembers('/join', {ID: id.value.trim(), RaftAddr: address.value.trim()})
+    .then(() => fill(answer), error => showProblem(answer, error));
+  return h('details', {open: isNeeded},
+    h('summary', {}, isNeeded ? 'Then add the node here' : 'Add a node that is already running without seeds'),
+    isNeeded && h('p', {class: 'hint'}, 'A cluster that has tokens but no cluster key does not let a node join by itself.'),
     h('label', {for: 'raft-address'}, 'Raft address (raft_addr)'), address, answer,
-    h('div', {class: 'actions'}, h('button', {type: 'button', onclick: join}, 'Add this node')));
+    h('div', {class: 'actions'}, h('button', {type: 'button', onclick: () => act(join)}, 'Add this node')));
 }
 
 function showWay({text, lines}) {
@@ -107,34 +113,44 @@ function showWay({text, lines}) {
 
 /** Shows how to set up the new machine, and waits until the node votes. `old` is the member to replace, if any. */
 async function setUp(cluster, old, title, texts) {
-  const known = old ?? cluster.members[0];
+  const known = old ?? cluster.members.find(member => member.http_url);
   const id = h('input', {id: 'new-id', value: old?.id ?? nextId(cluster), readonly: Boolean(old), spellcheck: 'false'});
   const host = h('input', {id: 'new-host', placeholder: '10.0.0.4', spellcheck: 'false',
                            value: old || isSameMachine(known) ? known.address.replace(/:\d+$/, '') : ''});
-  const ways = h('div', {id: 'new-command'}), progress = h('p', {role: 'status'});
-  const peers = (await attempt(() => getJson('/raft/config')))?.servers ?? [];
+  const address = h('input', {id: 'raft-address', placeholder: '10.0.0.4:7001', spellcheck: 'false'});
+  const {servers: peers} = await getJson('/raft/config');
   const hasKey = peers.some(peer => peer.encrypted); // a member that is down has no encrypted connection
-  let stop = null;
+  const needsJoin = Boolean(access.token) && !hasKey;
+  const ways = h('div', {id: 'new-command'}), progress = h('p', {role: 'status'});
+  const join = h('div', {}, (!old || needsJoin) && joinForm(id, address, needsJoin));
+  let stop = () => {};
   const update = () => {
-    const name = id.value.trim();
-    fill(ways, waysOf(cluster, {id: name, host: host.value.trim() || 'ADDRESS', old}, hasKey).map(showWay));
-    stop?.();
-    stop = waitFor(name, !old, text => { progress.textContent = text; }, now => {
+    const node = {id: id.value.trim(), host: host.value.trim() || 'ADDRESS', old}, problem = !old && problemOfId(cluster, node.id);
+    stop();
+    fill(progress);
+    fill(ways, problem ? warn(problem) : waysOf(cluster, node, hasKey).map(showWay));
+    join.hidden = Boolean(problem);
+    if (problem)
+      return;
+    address.defaultValue = host.value.trim() && raftAddressOf(cluster, node);
+    stop = waitFor(node.id, !old, text => { progress.textContent = text; }, now => {
       progress.closest('dialog').close();
-      notify(`${name} has joined the cluster. ${describeMajority(majorityOf(votersOf(now)))}`);
+      notify(`${node.id} has joined the cluster. ${describeMajority(majorityOf(votersOf(now)))}`);
     });
   };
-  id.addEventListener('change', update);
+  id.addEventListener('input', update);
   host.addEventListener('input', update);
-  update();
-  await ask(title, [texts,
-    h('label', {for: 'new-id'}, 'Node ID'), id, h('label', {for: 'new-host'}, 'Host name or IP address'), host,
-    ways, progress, !old && joinForm(id),
+  const answer = ask(title, [texts,
+    h('label', {for: 'new-id'}, 'Node ID'), id, h('label', {for: 'new-host'}, 'Host name or IP address'), host, ways, join, progress,
   ], []);
+  update();
+  await answer;
   stop();
 }
 
 export function addNode(cluster) {
+  if (!isMember(cluster))
+    throw new Problem(409, `${cluster.node_id} is not a member of the cluster. Use the console of another node.`);
   const after = [...votersOf(cluster), {reachable: true}];
   return setUp(cluster, null, 'Add a node', [describeAfter(after), warnNow(cluster),
     after.length % 2 === 0 &&
@@ -146,7 +162,8 @@ export function replaceNode(cluster, old) {
   const others = cluster.members.filter(member => member !== old);
   const meanwhile = majorityOf(votersOf({members: [...others, {...old, reachable: false}]}));
   return setUp(cluster, old, `Replace ${old.id}`, [
-    h('p', {}, 'Replace a node if its machine or disk is lost. The new node starts with the same node_id and an empty data_dir.'),
+    h('p', {}, `Replace ${old.id} only if its disk is lost. Otherwise, start it again, or read its log to learn why it has stopped. ` +
+      'The new node starts with the same node_id and an empty data_dir.'),
     h('p', {}, `Until the new node has copied the data: ${describeMajority(meanwhile)}`),
     meanwhile.spare < 0 && warn(`${old.id} cannot be replaced, because the other nodes do not form a quorum.`)]);
 }

@@ -1,6 +1,8 @@
 /* One node of the cluster, as a card: its role, its figures, and what can be done with it. */
 
+import {act} from '../core/dialog.js';
 import {fill, h, markOf} from '../core/dom.js';
+import {ifAllowed} from '../core/scope.js';
 import {duration, number, plural, size} from '../core/units.js';
 import {conditionsOf, snapshotOf} from './health.js';
 import {makeLeader, removeNode, replaceNode} from './members.js';
@@ -53,17 +55,15 @@ function factsOf(member) {
 }
 
 /** Returns {element, show(member, cluster)}. The buttons stay the same elements, so that they keep the focus. */
-export function makeCard(id, onchange) {
+export function makeCard(id) {
   const state = h('p'), facts = h('dl'), role = h('span', {class: 'role'});
   let cluster = null;
-  const button = (text, run) => h('button', {type: 'button', 'aria-label': `${text}: ${id}`, onclick: async () => {
-    await run(cluster, cluster.members.find(member => member.id === id));
-    onchange();
-  }}, text);
+  const button = (text, run) => h('button', {type: 'button', 'aria-label': `${text}: ${id}`, onclick: () =>
+    act(() => run(cluster, cluster.members.find(member => member.id === id)))}, text);
   const lead = button('Make leader', makeLeader), replace = button('Replace', replaceNode);
   return {
     element: h('article', {class: 'node', 'aria-label': id}, h('h2', {}, id, ' ', role), state, facts,
-      h('div', {class: 'bar'}, lead, replace, button('Remove', removeNode))),
+      ifAllowed({cluster: true}, h('div', {class: 'bar'}, lead, replace, button('Remove', removeNode)))),
     show(member, now) {
       const [kind, text] = stateOf(member, now);
       cluster = now;

@@ -2,16 +2,17 @@
 
 import {addressOf} from '../core/address.js';
 import {readable} from '../core/bytes.js';
-import {attempt, showProblem} from '../core/dialog.js';
+import {act, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
-import {fill, h} from '../core/dom.js';
+import {fill, h, keepFocus} from '../core/dom.js';
 import {differencesSince, revisionAt} from '../core/events.js';
 import {chosenBy} from '../core/folder.js';
+import {follow} from '../core/follow.js';
+import {paged} from '../core/pages.js';
 import {askToRestore, restore} from '../core/restore.js';
+import {ifAllowed} from '../core/scope.js';
 import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
-
-const SHOWN_MAX = 200;
 
 const kindOf = ({old, now}) => !now ? 'deleted' : old ? 'changed' : 'created';
 const signs = {deleted: '−', changed: '~', created: '+'};
@@ -21,11 +22,11 @@ function showKey(place, [difference]) {
     fill(place, h('p', {}, 'This key has not changed since then.'));
     return;
   }
-  const {old, now, time} = difference;
+  const {key, old, now, time} = difference;
   const text = `This key was ${kindOf(difference)} ${time ? ago(time) : 'since then'}.`;
-  const restoreIt = () => attempt(() => restore([difference]));
+  const restoreIt = () => act(() => restore([difference]));
   fill(place, h('div', {class: 'bar'}, h('strong', {}, text),
-    h('button', {class: 'primary', onclick: restoreIt}, old ? 'Restore this value' : 'Delete this key')),
+    ifAllowed({write: key}, h('button', {class: 'primary', onclick: restoreIt}, old ? 'Restore this value' : 'Delete this key'))),
   h('details', {open: true}, h('summary', {}, 'What has changed since then'), showDifference(old?.bytes, now?.bytes)));
 }
 
@@ -54,33 +55,40 @@ function showFolder(place, prefix, differences, at, revision) {
     fill(place, h('p', {}, `No keys ${prefix ? `in ${name} ` : ''}have changed since then.`));
     return;
   }
-  const restoreAll = () => attempt(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
+  const restoreAll = () => act(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
     [momentText(at, revision, differences), 'To export the current values first, cancel and choose “Back to now”.']));
-  const left = differences.length - SHOWN_MAX;
-  fill(place, h('div', {class: 'bar'}, h('strong', {}, `Since then: ${counts}.`),
-    h('button', {class: 'primary', onclick: restoreAll}, prefix ? 'Restore this folder' : 'Restore all keys')),
-  h('ul', {class: 'plain'}, differences.slice(0, SHOWN_MAX).map(difference => lineOf(difference, at))),
-  left > 0 && h('p', {class: 'hint'}, `and ${keysText(left)} more`));
+  const restoreButton = h('button', {class: 'primary', onclick: restoreAll}, prefix ? 'Restore this folder' : 'Restore all keys');
+  fill(place, h('div', {class: 'bar'}, h('strong', {}, `Since then: ${counts}.`), ifAllowed({writeIn: prefix}, restoreButton)),
+    paged(h('ul', {class: 'plain'}), differences, difference => lineOf(difference, at), place.querySelector('ul')?.children.length));
 }
 
 export function openPast(place, address) {
   const {key, isFolder} = chosenBy(address), {at} = address.options;
-  const stop = new AbortController();
+  const stop = new AbortController(), where = isFolder ? {prefix: key} : {key};
+  let since; // only the changes after the last call are read
   const show = async () => {
-    const where = isFolder ? {prefix: key} : {key};
-    const revision = await revisionAt(at, key);
-    const differences = await differencesSince(revision, where, {signal: stop.signal});
+    since ??= differencesSince(await revisionAt(at, key), where, {signal: stop.signal});
+    const differences = await since.read(), hadFocus = place.contains(document.activeElement);
     if (isFolder)
-      showFolder(place, key, differences, at, revision);
+      showFolder(place, key, differences, at, since.revision);
     else
       showKey(place, differences);
+    if (hadFocus)
+      keepFocus(place.querySelector('button') ?? document.getElementById('view'));
   };
   fill(place, h('p', {class: 'faint'}, 'Comparing with the current state …'));
-  show().catch(error => {
+  const end = follow(where, () => show().catch(error => {
+    if (![400, 403, 410].includes(error.status))
+      throw error;
     if (error.status === 410)
       fill(place); // views/moment.js says it
-    else if (error.name !== 'AbortError')
+    else
       showProblem(place, error);
-  });
-  return {close: () => stop.abort()};
+  }));
+  return {
+    close() {
+      end();
+      stop.abort();
+    },
+  };
 }

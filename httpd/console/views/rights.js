@@ -49,10 +49,10 @@ function hintOf({read, write, tokens}, known) {
     : open ? `The prefix ${open} also matches ${open}2 and ${open}-old/. To match only the folder, enter ${open}/` : '';
 }
 
-/** The form for a further token, which calls submit(token, isUsed). The first one should have all permissions, and this tab has to
- * use it, because it needs a token from then on. */
+/** The form for a further token, which calls submit(token, isUsed). known() returns the present tokens. The first one should have
+ * all permissions, and this tab has to use it, because it needs a token from then on. */
 export function rightsForm(known, submit) {
-  const isFirst = !known.length;
+  const isFirst = !known().length;
   const id = h('input', {id: 'token-id', autocomplete: 'off', placeholder: 'ci', value: isFirst && 'admin'});
   const read = prefixesField('token-read', 'read', isFirst), write = prefixesField('token-write', 'write', isFirst);
   const box = (name, options) => h('input', {type: 'checkbox', id: name, checked: isFirst, ...options});
@@ -61,13 +61,13 @@ export function rightsForm(known, submit) {
   const hint = h('p', {class: 'hint', role: 'status'}), problem = h('p', {class: 'problem', role: 'alert'});
   const valueOf = () => ({id: id.value.trim(), read: read.value, write: write.value, cluster: cluster.checked,
                           tokens: tokens.checked});
-  const form = h('form', {class: 'rights', oninput: () => { hint.textContent = hintOf(valueOf(), known); }},
+  const form = h('form', {class: 'rights', oninput: () => { hint.textContent = hintOf(valueOf(), known()); }},
     h('label', {for: 'token-id'}, 'Name'), id, read.element, write.element, choice(cluster, 'May add and remove nodes'),
     choice(tokens, 'May create and delete tokens, including tokens with all permissions'),
     choice(isUsed, 'Use the new token in this tab'), hint, problem, h('button', {class: 'primary'}, 'Create the token'));
   form.addEventListener('submit', event => {
     event.preventDefault();
-    problem.textContent = problemOf(valueOf(), known);
+    problem.textContent = problemOf(valueOf(), known());
     if (!problem.textContent)
       submit(valueOf(), isUsed.checked);
   });

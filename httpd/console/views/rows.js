@@ -1,9 +1,43 @@
 /* Rows of a table that is read again and again, with times that count down between. */
 
-import {attempt} from '../core/dialog.js';
+import {writes} from '../core/api.js';
+import {act, showProblem} from '../core/dialog.js';
 import {h, headOf} from '../core/dom.js';
-import {every} from '../core/live.js';
+import {DONE, every} from '../core/live.js';
 import {secondsText} from '../core/units.js';
+
+const REFRESH_MS = 1000;
+
+/** Calls read() and show(result) again and again, until the returned function is called. If the token lacks the right, `state` says
+ * so, with `refusal` instead of the node's words if it is given. */
+export function keepShowing(read, show, state, refusal) {
+  let isEnded = false;
+  const stop = every(REFRESH_MS, async () => {
+    try {
+      const result = await read();
+      if (!isEnded)
+        show(result);
+    } catch (error) {
+      if (error.status !== 403)
+        throw error;
+      if (!isEnded)
+        showProblem(state, refusal ? new Error(refusal) : error);
+      return DONE;
+    }
+  }, writes);
+  return () => {
+    isEnded = true;
+    stop();
+  };
+}
+
+/** Returns {element, show(first, next)}: links to the first and the next page, of which those with an address are visible. */
+export function makePageLinks() {
+  const links = ['First page', 'Next page'].map(text => h('a', {hidden: true}, text));
+  return {element: h('div', {class: 'bar'}, links), show(...addresses) {
+    links.forEach((link, index) => Object.assign(link, {hidden: !addresses[index], href: addresses[index] || ''}));
+  }};
+}
 
 /** A table with these columns, and one for buttons. */
 export function tableOf(names, body) {
@@ -20,7 +54,7 @@ export const cell = (title, ...content) => h('td', {'data-title': title}, conten
 
 /** A button in a row. The name says to a screen reader what it belongs to. */
 export const action = (text, name, run) => h('button', {type: 'button', class: text.endsWith('…') ? 'danger' : '',
-  'aria-label': `${text.replace(' …', '')} ${name}`, onclick: () => attempt(run)}, text);
+  'aria-label': `${text.replace(' …', '')} ${name}`, onclick: () => act(run)}, text);
 
 /** Shows a row for each item. Rows stay as they are, with their focus, as long as textOf(item) is the same. `update` is
  * called for all of them. */

@@ -4,11 +4,12 @@ import {addressOf} from '../core/address.js';
 import {lines} from '../core/api.js';
 import {keyOf, readable} from '../core/bytes.js';
 import {showProblem} from '../core/dialog.js';
-import {fill, h} from '../core/dom.js';
+import {fill, h, keepFocus} from '../core/dom.js';
 import {readableParts} from '../core/scope.js';
+import {timeText} from '../core/time.js';
 import {showName} from './name.js';
 
-const RESULTS_MAX = 200;
+const PAGE = 200; // results
 const LINE_MAX = 24; // letters of a key that is shown in one line
 const TYPING_MS = 300; // after the last letter
 
@@ -57,29 +58,42 @@ export function makeSearch(onShow) {
       link.toggleAttribute('aria-current', link.hash === location.hash);
   }
 
-  async function find(text, signal) {
-    const state = h('p', {class: 'hint', role: 'status'}, 'Searching …'), list = h('ul', {class: 'rows'});
-    fill(results, state, list);
-    const found = [];
-    let count = 0, more = false;
-    for (const prefix of await readableParts('')) {
-      more ||= count === RESULTS_MAX;
-      if (more)
-        break;
-      for await (const line of lines('/kv', {prefix, search: text, keys_only: true, limit: RESULTS_MAX - count, at}, {signal})) {
-        if ('count' in line) {
-          [count, more] = [count + line.count, line.more];
-          continue;
-        }
-        const result = makeResult(keyOf(line), text, at);
-        result.show([], []);
-        found.push(result);
-        list.append(result.element);
+  /* Each call of `more` continues after the last result. */
+  function find(text, signal) {
+    const state = h('p', {class: 'hint', role: 'status'}), list = h('ul', {class: 'rows'}), found = [];
+    const more = h('button', {type: 'button', class: 'show-more', onclick: () => readPage().then(() => keepFocus(input))}, 'Show more');
+    let prefixes, after;
+    async function readMatches() {
+      prefixes ??= [...await readableParts('')];
+      for (const goal = found.length + PAGE; prefixes.length && found.length < goal;) {
+        const query = {prefix: prefixes[0], after, search: text, keys_only: true, limit: goal - found.length, at};
+        for await (const line of lines('/kv', query, {signal}))
+          if (!('count' in line)) {
+            const result = makeResult(after = keyOf(line), text, at);
+            result.show([], []);
+            found.push(result);
+            list.append(result.element);
+          } else if (!line.more) {
+            [prefixes, after] = [prefixes.slice(1), null];
+          }
       }
     }
-    showResults(found);
-    state.textContent = more ? `Showing the first ${count} matches` : count ? `Matches: ${count}` : 'No matches';
-    markCurrent();
+    async function readPage() {
+      more.hidden = true;
+      fill(state, 'Searching …');
+      try {
+        await readMatches();
+        showResults(found);
+        fill(state, prefixes.length ? `Showing the first ${found.length} matches` : found.length ? `Matches: ${found.length}` : 'No matches',
+          !at && ` (searched at ${timeText(Date.now())})`);
+        markCurrent();
+      } catch (error) {
+        showProblem(state, error.name === 'AbortError' ? new Error('The search was stopped.') : error);
+      }
+      more.hidden = prefixes?.length === 0;
+    }
+    fill(results, state, list, more);
+    readPage();
   }
 
   function search() {
@@ -89,7 +103,7 @@ export function makeSearch(onShow) {
     results.hidden = !text;
     onShow(Boolean(text));
     if (text)
-      find(text, running.signal).catch(error => error.name === 'AbortError' || showProblem(results, error));
+      find(text, running.signal);
   }
 
   return {

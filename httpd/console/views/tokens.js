@@ -1,10 +1,11 @@
 /* The access tokens: what each of them allows, creating and deleting them. */
 
-import {access, getJson, Problem, send} from '../core/api.js';
-import {ask, attempt, notify, showProblem} from '../core/dialog.js';
+import {access} from '../core/access.js';
+import {change, getJson, postJson, Problem} from '../core/api.js';
+import {act, ask, notify} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {rightsForm, showRights} from './rights.js';
-import {action, tableOf} from './rows.js';
+import {action, keepShowing, tableOf} from './rows.js';
 
 const SECRET_LENGTH = 43;
 
@@ -61,7 +62,7 @@ async function askToDelete(token, tokens) {
   ], isLast ? [] : [{value: 'delete', text: 'Delete', kind: 'danger'}]);
   if (!answer)
     return;
-  await send('DELETE', `/tokens/${token.id}`);
+  await change('DELETE', `/tokens/${token.id}`);
   notify(`Deleted the token ${token.id}.`);
 }
 
@@ -74,59 +75,59 @@ const noTokens = () => [
   h('p', {}, 'First create a token with all permissions, which this tab will use. Then create a token for each application.'),
 ];
 
-function showTokens(place, tokens, update) {
+function showTokens(place, tokens) {
   const rowOf = token => {
-    const erase = async () => {
-      await askToDelete(token, tokens);
-      await update();
-    };
     const isUsed = token.id === usedToken();
     return h('tr', {}, h('th', {scope: 'row'}, token.id, isUsed && h('div', {class: 'faint'}, 'used in this tab')),
-      h('td', {}, showRights(token)), h('td', {}, action('Delete …', token.id, erase)));
+      h('td', {}, showRights(token)), h('td', {}, action('Delete …', token.id, () => askToDelete(token, tokens))));
   };
   fill(place, tokens.length ? tableOf(['Token', 'Permissions'], h('tbody', {}, tokens.map(rowOf))) : noTokens());
 }
+
+/* A repeated request would fail because the token exists, and nobody would know its secret. */
+function create(token) {
+  return postJson('/tokens', token, {once: true}).catch(error => {
+    throw error.status === 504 ? new Problem(504, `The node did not confirm that it created the token ${token.id}. ` +
+      'If the token appears in the list, delete it and create it again, because its secret is lost.') : error;
+  });
+}
+
+let adopted = null; // a new token that this tab uses from now on, which opens the view again
 
 export function open(place) {
   let tokens = null; // until the list has been read
   const list = h('div'), secret = h('div'), form = h('div');
   const creating = h('details', {hidden: true}, h('summary', {}, 'New token'), form);
 
-  async function update() {
-    try {
-      const isFirst = !tokens;
-      ({tokens} = await getJson('/tokens'));
-      showTokens(list, tokens, update);
-      if (isFirst)
-        showForm();
-    } catch (error) {
-      showProblem(list, error);
-    }
-  }
-
-  /* A repeated request would fail because the token exists, and nobody would know its secret. So it is sent once. */
-  async function create(token, isUsed) {
-    try {
-      const created = await (await send('POST', '/tokens', {body: JSON.stringify(token)})).json();
-      if (isUsed)
-        access.token = created.token;
+  async function submit(token, isUsed) {
+    const created = await create(token);
+    if (isUsed) {
+      adopted = created;
+      access.use(created.token);
+    } else {
       showSecret(secret, created);
-      tokens = null;
-    } catch (error) {
-      throw [0, 504].includes(error.status) ? new Problem(504, `The node did not confirm that it created the token ${token.id}. ` +
-        'If the token appears in the list, delete it and create it again, because its secret is lost.') : error;
-    } finally {
-      await update();
+      showForm();
     }
   }
 
   function showForm() {
-    fill(form, rightsForm(tokens, (token, isUsed) => attempt(() => create(token, isUsed))));
+    fill(form, rightsForm(() => tokens, (token, isUsed) => act(() => submit(token, isUsed))));
     creating.hidden = false;
     creating.open = !tokens.length;
   }
 
+  function show({tokens: next}) {
+    const before = tokens;
+    tokens = next;
+    if (JSON.stringify(next) !== JSON.stringify(before))
+      showTokens(list, tokens);
+    if (!before || !before.length !== !next.length)
+      showForm();
+  }
+
   fill(place, h('h1', {}, 'Access tokens'), secret, list, creating);
-  update();
-  return {};
+  if (adopted?.token === access.token)
+    showSecret(secret, adopted);
+  adopted = null;
+  return {close: keepShowing(() => getJson('/tokens'), show, list)};
 }

@@ -4,10 +4,12 @@
 
 import {addressOf, go} from '../core/address.js';
 import {keyOfText, readable} from '../core/bytes.js';
-import {ask, attempt} from '../core/dialog.js';
+import {act, ask, attempt} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {chosenBy, countReadable, Folder, foldersOf} from '../core/folder.js';
 import {follow} from '../core/follow.js';
+import {DONE, every} from '../core/live.js';
+import {ifAllowed} from '../core/scope.js';
 import {showName} from './name.js';
 import {makeSearch} from './search.js';
 
@@ -46,8 +48,9 @@ export function openTree(place, address) {
   let chosen = {}, at;
   let tabStop = null; // the element that the Tab key reaches
   let root = null; // the outermost folder that the token may read
+  let stopRevealing = () => {}, followed = null; // {prefix, stop}
   const search = makeSearch(isShown => { list.hidden = isShown; });
-  const create = h('button', {type: 'button', onclick: () => createKey(folderOf(chosen))}, 'New key');
+  const create = ifAllowed({writeIn: ''}, h('button', {type: 'button', onclick: () => act(() => createKey(folderOf(chosen)))}, 'New key'));
   place.append(h('div', {class: 'bar'}, search.input, create), search.results, list);
 
   /* ---- drawing ---- */
@@ -165,11 +168,15 @@ export function openTree(place, address) {
     const results = await Promise.allSettled(around.map((prefix, index) => openFolder(prefix, nexts[index])));
     if (moment !== at)
       return;
+    const failure = results.find(({reason}) => reason && ![400, 403, 410].includes(reason.status)); // the others are final
+    if (failure)
+      throw failure.reason;
     root = around.find(prefix => folders.has(prefix)) ?? null;
     if (root === null) {
       askForFolder(results[0].reason);
       return;
     }
+    followFrom(root);
     if (!rows.size)
       list.replaceChildren();
     draw();
@@ -191,7 +198,7 @@ export function openTree(place, address) {
     rows.clear();
   }
 
-  async function show(next) {
+  function show(next) {
     const before = idOf(chosen);
     search.show(next);
     create.hidden = Boolean(next.options.at);
@@ -206,7 +213,8 @@ export function openTree(place, address) {
     if (idOf(chosenBy(next)) === before && folders.size)
       return;
     chosen = chosenBy(next);
-    await attempt(reveal);
+    stopRevealing();
+    stopRevealing = every(1000, () => reveal().then(() => DONE));
   }
 
   /* ---- what changes ---- */
@@ -217,11 +225,17 @@ export function openTree(place, address) {
     element.lastElementChild.textContent = count.toLocaleString() + (more ? '+' : '');
   }
 
-  let counting = Promise.resolve();
+  const wanted = new EventTarget();
+  const stopCounting = every(1000, () => drain(uncounted, element => showCount(element).catch(error => {
+    if (error.status === 403 || error.status === 410) // an etcd user may not read all of the folder, or the moment has left the history
+      return;
+    uncounted.add(element);
+    throw error;
+  })), wanted);
 
   function countLater(elements) {
     elements.forEach(element => uncounted.add(element));
-    counting = counting.then(() => drain(uncounted, element => showCount(element).catch(() => {})));
+    wanted.dispatchEvent(new Event('change'));
   }
 
   const watcher = new IntersectionObserver(entries => {
@@ -232,17 +246,21 @@ export function openTree(place, address) {
     countLater(entries.map(({target}) => target).filter(target => seen.has(target)));
   });
 
-  const stop = follow({prefix: ''}, async touches => {
+  async function refresh(touches) {
     await Promise.allSettled(opening); // they may have been read before the change
-    if (at)
+    if (at || root === null)
       return;
-    if (root === null)
-      await reveal();
     await drain(new Set([...folders.values()].filter(({prefix}) => touches(prefix))), folder => folder.refresh());
-    if (root !== null)
-      draw();
+    draw();
     countLater([...seen].filter(element => touches(rowOf.get(element).item.key)));
-  });
+  }
+
+  function followFrom(prefix) {
+    if (prefix === followed?.prefix || !place.isConnected)
+      return;
+    followed?.stop();
+    followed = {prefix, stop: follow({prefix}, refresh)};
+  }
 
   /* ---- keyboard and mouse ---- */
 
@@ -319,7 +337,7 @@ export function openTree(place, address) {
   return {
     show,
     close() {
-      stop();
+      [stopRevealing, stopCounting, followed?.stop].forEach(stop => stop?.());
       uncounted.clear();
       watcher.disconnect();
     },

@@ -3,10 +3,11 @@
  *
  * Measuring reads all keys of the folder, so it happens only when the user asks, and a result is kept for the way back. */
 
+import {access} from '../core/access.js';
 import {addressOf, go} from '../core/address.js';
-import {access} from '../core/api.js';
 import {showProblem} from '../core/dialog.js';
 import {fill, h, keepFocus, shareOf} from '../core/dom.js';
+import {paged} from '../core/pages.js';
 import {atOf, localText, timeText} from '../core/time.js';
 import {plural, size} from '../core/units.js';
 import {branchingOf, readUsage} from '../core/usage.js';
@@ -16,13 +17,14 @@ import {showName} from './name.js';
 /** @typedef {{at?: string, order?: string, since?: string}} Options */
 /** @typedef {import('../core/usage.js').Usage & {time: number, oldest?: string}} Result */
 
-const ROWS_MAX = 100;
+const ROWS_MAX = 1000; // of GET /usage
 const KEPT_MAX = 20; // results
 /** @type {[string, number][]} */
 const PERIODS = [['10 minutes', 600e3], ['1 hour', 3600e3], ['1 day', 86400e3]];
 
 /** @type {Map<string, Result>} */
 const kept = new Map();
+access.addEventListener('change', () => kept.clear());
 let wasChosen = false; // the buttons are made again for the new address, and one of them gets the focus back
 
 const signed = (/** @type {number} */ value, /** @type {(value: number) => string} */ format) =>
@@ -69,17 +71,17 @@ function tableOf(folder, {rows}, {at, order, since}) {
   const sorted = [...names].sort();
   const figure = (/** @type {string} */ text) => h('td', {class: 'number'}, text);
   const titles = since ? ['Growth', 'New keys', 'Size'] : ['Size', 'Keys'];
-  return h('table', {class: 'shares'},
+  const [body, more] = paged(h('tbody'), rows, (row, index) => {
+    const {key, isFolder} = row, near = sorted.indexOf(names[index]);
+    const link = h('a', {class: 'name', href: addressOf('keys', key, isFolder ? {at, order, since} : {at, key: key.endsWith('/')})});
+    return h('tr', {},
+      h('th', {scope: 'row'}, showName(link, names[index], [sorted[near - 1], sorted[near + 1]]), shareOf(weightOf(row), most)),
+      since ? [figure(signed(row.bytes_grown, size)), figure(signed(row.keys_grown, keysText)), figure(size(row.bytes)),
+        h('td', {}, row.bytes_grown > 0 && authorOf(row))] : [figure(size(row.bytes)), figure(keysText(row.keys))]);
+  });
+  return [h('table', {class: 'shares'},
     h('thead', {}, h('tr', {}, h('th', {scope: 'col'}, 'Name'), titles.map(title => h('th', {scope: 'col', class: 'number'}, title)),
-      since && h('th', {scope: 'col'}, 'Main author'))),
-    h('tbody', {}, rows.map((row, index) => {
-      const {key, isFolder} = row, near = sorted.indexOf(names[index]);
-      const link = h('a', {class: 'name', href: addressOf('keys', key, isFolder ? {at, order, since} : {at, key: key.endsWith('/')})});
-      return h('tr', {},
-        h('th', {scope: 'row'}, showName(link, names[index], [sorted[near - 1], sorted[near + 1]]), shareOf(weightOf(row), most)),
-        since ? [figure(signed(row.bytes_grown, size)), figure(signed(row.keys_grown, keysText)), figure(size(row.bytes)),
-          h('td', {}, row.bytes_grown > 0 && authorOf(row))] : [figure(size(row.bytes)), figure(keysText(row.keys))]);
-    })));
+      since && h('th', {scope: 'col'}, 'Main author'))), body), more];
 }
 
 /** @param {Result} result
@@ -105,7 +107,7 @@ export function openUsage(place, folder, {at, order, since}) {
   function show(result) {
     fill(state, describe(result, since));
     fill(content, result.rows.length > 0 && tableOf(folder, result, {at, order, since}),
-      result.omitted > 0 && h('p', {class: 'hint'}, `and ${result.omitted.toLocaleString('en')} more`));
+      result.omitted > 0 && h('p', {class: 'hint'}, `${result.omitted.toLocaleString('en')} smaller ones are listed only “By name”.`));
   }
 
   /** If the history is too short, the growth is that of all of it.

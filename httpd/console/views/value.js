@@ -1,13 +1,15 @@
 /* One key: its value can be edited, saved, downloaded and uploaded, and its expiry changed. */
 
-import {list, put, read, remove} from '../core/api.js';
+import {access} from '../core/access.js';
+import {list, put, read, remove, writes} from '../core/api.js';
 import {isEqual, keyOf, readable, textOfBytes} from '../core/bytes.js';
-import {ask, attempt, notify, showProblem} from '../core/dialog.js';
+import {act, ask, notify, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
 import {download, fill, h, keepFocus} from '../core/dom.js';
 import {askForTtl, leaseOf} from '../core/expiry.js';
 import {formats, guessFormat} from '../core/formats.js';
-import {every} from '../core/live.js';
+import {DONE, every} from '../core/live.js';
+import {ifAllowed, isAllowed} from '../core/scope.js';
 import {offerUndo} from '../core/undo.js';
 import {plural, size, timeLeftText} from '../core/units.js';
 import {loadArea} from './area.js';
@@ -19,7 +21,9 @@ const LOOK_MS = 1000; // how often we look whether somebody else has changed the
 const UPLOAD_MAX = 16 << 20; // no node accepts more
 
 /* What was typed and not saved, by its key: {base, draft}. It stays here while other keys are shown. */
-const unsaved = new Map();
+let unsaved = new Map();
+
+access.addEventListener('change', () => { unsaved = new Map(); });
 
 addEventListener('beforeunload', event => {
   if (unsaved.size)
@@ -36,9 +40,11 @@ async function stateOf(key, known) {
   return {revision: first.revision, lease: first.lease ? await leaseOf(first.lease) ?? {id: first.lease} : null};
 }
 
-/** {bytes, revision, lease}, empty and with the revision 0 if there is no such key. */
+const nothing = () => ({bytes: new Uint8Array(), revision: 0});
+
+/** {bytes, revision, lease}, or nothing() if there is no such key. */
 async function readOrNothing(key, at) {
-  const found = await read(key, {at}) ?? {bytes: new Uint8Array(), revision: 0};
+  const found = await read(key, {at}) ?? nothing();
   return {...found, lease: at ? null : (await stateOf(key)).lease};
 }
 
@@ -49,20 +55,21 @@ function expiryText({id, ttl_s: ttl, end}) {
 }
 
 export function openValue(place, {key, options}) {
-  const isReadOnly = Boolean(options.at);
+  const drafts = unsaved; // those of the token that has opened the key
+  let isReadOnly = true;
   const choice = h('select', {'aria-label': 'Format', onchange: () => changeFormat(choice.value)});
   const layOut = h('button', {type: 'button', onclick: tidy}, 'Pretty-print');
-  const save = h('button', {type: 'button', class: 'primary', title: 'Ctrl+S', onclick: () => attempt(store)}, 'Save');
-  const erase = h('button', {type: 'button', class: 'danger', onclick: () => attempt(deleteKey)}, 'Delete');
-  const button = (text, run) => h('button', {type: 'button', onclick: () => attempt(run)}, text);
-  const file = h('input', {type: 'file', hidden: true, onchange: () => attempt(upload)});
+  const save = h('button', {type: 'button', class: 'primary', title: 'Ctrl+S', onclick: () => act(store)}, 'Save');
+  const erase = h('button', {type: 'button', class: 'danger', onclick: () => act(deleteKey)}, 'Delete');
+  const button = (text, run) => h('button', {type: 'button', onclick: () => act(run)}, text);
+  const file = h('input', {type: 'file', hidden: true, onchange: () => act(upload)});
   const saveFile = button('Download', () =>
     download(new Blob([base.bytes], {type: 'application/octet-stream'}), readable(key).split('/').findLast(Boolean) ?? 'value'));
-  const ofStored = [button('TTL …', changeTtl), button('Copy …', () => copy(false)), button('Rename …', () => copy(true))];
+  const copyKey = ifAllowed({writeIn: ''}, button('Copy …', () => copy(false)));
+  const ofStored = [button('TTL …', changeTtl), copyKey, button('Rename …', () => copy(true))];
   const news = h('div', {role: 'status'}), state = h('p', {role: 'status'}), content = h('div');
   let editor;
   let base, draft; // the value that the user has seen, and what is made of it
-  let stop = () => {};
 
   /* ---- what is shown ---- */
 
@@ -71,9 +78,9 @@ export function openValue(place, {key, options}) {
   function showState(problem) {
     const changed = !isReadOnly && isChanged(), isNew = !base.revision;
     if (changed)
-      unsaved.set(key, {base, draft});
-    else
-      unsaved.delete(key);
+      drafts.set(key, {base, draft});
+    else if (!isReadOnly)
+      drafts.delete(key);
     save.textContent = isNew ? 'Create' : 'Save';
     save.disabled = !changed && !isNew;
     for (const element of [erase, saveFile, ...ofStored])
@@ -81,7 +88,7 @@ export function openValue(place, {key, options}) {
     layOut.hidden = isReadOnly || !formats[draft.name].layOut;
     state.className = problem ? 'problem' : 'hint';
     state.textContent = problem ? `✗ ${problem.text}`
-      : isNew ? `This key ${isReadOnly ? 'did not exist at that time' : 'does not exist'}.`
+      : isNew ? `This key ${options.at ? 'did not exist at that time' : 'does not exist'}.`
       : [plural(base.bytes.length, 'byte'), `revision ${base.revision}`, changed && 'not saved',
         base.lease && expiryText(base.lease)].filter(Boolean).join(', ');
   }
@@ -92,6 +99,11 @@ export function openValue(place, {key, options}) {
     fill(choice, Object.entries(formats).map(([name, {title, isStrict}]) =>
       h('option', {value: name, selected: name === draft.name, disabled: !isText && !isStrict}, title)));
     editor.show(draft);
+  }
+
+  function showStored(found) {
+    base = found;
+    edit(makeDraft(base.bytes, draft.name === 'hex' ? 'hex' : guessFormat(key, base.bytes)));
   }
 
   /** The editor shows the error in such a text. */
@@ -202,9 +214,17 @@ export function openValue(place, {key, options}) {
 
   async function deleteKey() {
     const before = base;
-    await remove(key, {revision: before.revision});
+    await remove(key, {revision: before.revision}).catch(error => {
+      if (error.status === 412)
+        error.message = 'The key was not deleted, because another client changed it in the meantime.';
+      throw error;
+    });
+    if (isChanged()) // the draft stays, and can be saved as a new key
+      base = nothing();
+    else
+      showStored(nothing());
+    showState(editor.problem());
     offerUndo(`Deleted ${readable(key)}.`, [{key, bytes: null, before}]);
-    await look();
     keepFocus(choice);
   }
 
@@ -227,10 +247,8 @@ export function openValue(place, {key, options}) {
       return;
     }
     const found = await readOrNothing(key);
-    if (base !== seen || isChanged())
-      return;
-    base = found;
-    edit(makeDraft(base.bytes, draft.name === 'hex' ? 'hex' : guessFormat(key, base.bytes)));
+    if (base === seen && !isChanged())
+      showStored(found);
   }
 
   /* ---- beginning and end ---- */
@@ -240,27 +258,38 @@ export function openValue(place, {key, options}) {
       return;
     event.preventDefault();
     if (!document.querySelector('dialog[open]'))
-      attempt(store);
+      act(store);
   };
 
   async function begin() {
-    const known = unsaved.get(key);
-    [base] = await Promise.all([!isReadOnly && known ? known.base : readOrNothing(key, options.at), loadArea()]);
+    const known = options.at ? null : drafts.get(key);
+    const [found, mayWrite] = await Promise.all([known?.base ?? readOrNothing(key, options.at), isAllowed({write: key}), loadArea()]);
     if (isClosed)
       return;
+    [base, isReadOnly] = [found, Boolean(options.at) || !mayWrite];
     place.append(news, h('div', {class: 'bar tools'}, h('div', {class: 'bar'}, choice, layOut, !isReadOnly && save),
-      h('div', {class: 'bar'}, isReadOnly ? saveFile : [saveFile, button('Upload …', () => file.click()), file, ofStored, erase])),
+      h('div', {class: 'bar'}, saveFile, isReadOnly ? !options.at && copyKey : [button('Upload …', () => file.click()), file, ofStored, erase])),
     content, state);
     editor = openEditor(content, {key, isReadOnly, onCheck: showState});
-    edit(!isReadOnly && known ? known.draft : makeDraft(base.bytes, guessFormat(key, base.bytes)));
-    if (isReadOnly)
-      return;
-    addEventListener('keydown', onKey);
-    stop = every(LOOK_MS, look);
+    edit(known?.draft ?? makeDraft(base.bytes, guessFormat(key, base.bytes)));
+    if (!isReadOnly)
+      addEventListener('keydown', onKey);
+  }
+
+  async function poll() {
+    try {
+      await (editor ? look() : begin());
+      return options.at && DONE;
+    } catch (error) {
+      if (editor || ![400, 403, 410].includes(error.status))
+        throw error;
+      showProblem(place, error);
+      return DONE;
+    }
   }
 
   let isClosed = false;
-  begin().catch(error => isClosed || showProblem(place, error));
+  const stop = every(LOOK_MS, poll, writes);
   return {
     close() {
       isClosed = true;

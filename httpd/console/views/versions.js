@@ -2,22 +2,22 @@
 
 import {versions} from '../core/api.js';
 import {brief} from '../core/brief.js';
-import {attempt, showProblem} from '../core/dialog.js';
+import {act, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
 import {fill, h, headOf, keepFocus} from '../core/dom.js';
 import {follow} from '../core/follow.js';
+import {paged} from '../core/pages.js';
 import {restore} from '../core/restore.js';
+import {ifAllowed} from '../core/scope.js';
 import {ago, timeText} from '../core/time.js';
 import {authorOf} from './author.js';
-
-const SHOWN_MAX = 100;
 
 const textOf = ({deleted, expired, bytes}, before) =>
   deleted ? expired ? 'expired' : 'deleted' : brief(bytes, before?.bytes);
 
 export function openVersions(place, key) {
   const difference = h('div', {'aria-live': 'polite'});
-  const table = h('tbody');
+  const table = h('tbody'), more = h('div');
   let found = [], old = 1, now = 0; // positions of the two versions that are compared
 
   function compare() {
@@ -35,27 +35,25 @@ export function openVersions(place, key) {
   function rowOf(version, index) {
     const {time, revision, deleted, bytes} = version;
     const current = found[0];
-    const restoreIt = async () => {
-      const now = current.deleted ? null : current;
-      await attempt(() => restore([{key, old: {revision, bytes}, now}]));
-    };
+    const restoreIt = () => act(() => restore([{key, old: {revision, bytes}, now: current.deleted ? null : current}]));
     return h('tr', {}, radio('old', 'From', index, index === old, chosen => { old = chosen; }),
       radio('now', 'To', index, index === now, chosen => { now = chosen; }),
       h('td', {}, revision),
       h('td', {}, time ? [timeText(time), ' ', h('div', {class: 'faint'}, ago(new Date(time)))] : 'unknown'),
       h('td', {}, authorOf(version)),
       h('td', {class: deleted ? 'faint' : 'mono'}, textOf(version, found[index + 1] ?? found[index - 1])),
-      h('td', {}, index === 0 ? 'current' : !deleted && h('button', {onclick: restoreIt}, 'Restore')));
+      h('td', {}, index === 0 ? 'current' : !deleted && ifAllowed({write: key}, h('button', {onclick: restoreIt}, 'Restore'))));
   }
 
   /* A pair that the user has chosen stays chosen, and the focus stays in the table. */
   function show(next) {
     const pair = [old, now].map(index => next.findIndex(({revision}) => revision === found[index]?.revision));
-    const isKept = (old !== 1 || now !== 0) && pair.every(index => index >= 0 && index < SHOWN_MAX);
+    const isKept = (old !== 1 || now !== 0) && pair.every(index => index >= 0);
     const focused = table.contains(document.activeElement) && document.activeElement;
     [old, now] = isKept ? pair : [1, 0];
     found = next;
-    fill(table, found.slice(0, SHOWN_MAX).map(rowOf));
+    const length = Math.max(table.rows.length, old + 1, now + 1);
+    fill(more, paged(fill(table), found, rowOf, length)[1]);
     compare();
     if (focused && found.length)
       keepFocus(table.querySelector(`[name=${focused.name || 'now'}]:checked`) ?? table.querySelector('input'));
@@ -65,11 +63,12 @@ export function openVersions(place, key) {
     try {
       show(await versions(key));
     } catch (error) {
+      if (error.status !== 403)
+        throw error;
       showProblem(difference, error);
-      throw error;
     }
   }
 
-  fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Revision', 'Time', 'Author', 'Value']), table), difference);
+  fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Revision', 'Time', 'Author', 'Value']), table), more, difference);
   return {close: follow({key}, refresh)};
 }

@@ -1,6 +1,7 @@
 """A real Chromium that shows the console of a real node."""
 
 import os
+import pathlib
 import shutil
 
 from selenium import webdriver
@@ -10,13 +11,16 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.support.ui import WebDriverWait
 
 WAIT_S = 120
+FAILURES = pathlib.Path(__file__).with_name("failures.js").read_text()
 # Without them, Chromium asks servers of its makers for updates and settings.
 QUIET = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync"]
 
 
 class Browser:
-    """Also a context manager. Elements are found by CSS selectors."""
+    """Also a context manager. Elements are found by CSS selectors.
+
+    When a page is left or the browser is closed, `check` fails the test if the page has hidden a failure."""
 
     def __init__(self, width=1280, height=800, is_dark=False, flags=(), home=None):
         """With `home`, it presents the client certificate that is installed in that directory, without asking."""
@@ -30,6 +34,7 @@ class Browser:
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         options.binary_location = shutil.which("chromium")
         self.driver = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"), env=environment))
+        self.command("Page.addScriptToEvaluateOnNewDocument", source=FAILURES)
         self.resize(width, height)
         self.command("Emulation.setEmulatedMedia",
                      features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
@@ -37,8 +42,12 @@ class Browser:
     def __enter__(self):
         return self
 
-    def __exit__(self, *_):
-        self.driver.quit()
+    def __exit__(self, kind, *_):
+        try:
+            if not kind:
+                self.check()
+        finally:
+            self.driver.quit()
 
     def command(self, name, **parameters):
         return self.driver.execute_cdp_cmd(name, parameters)
@@ -48,7 +57,10 @@ class Browser:
                      mobile=width < 600)
 
     def open(self, address):
-        self.driver.get(address)
+        try:
+            self.check()
+        finally:
+            self.driver.get(address)
 
     def wait(self, condition, what="the condition"):
         """Waits until the function returns something, and returns it."""
@@ -73,6 +85,16 @@ class Browser:
         self.driver.save_screenshot(path)
 
     def errors(self):
-        """What the page has written to the console of the browser since the last call. Without the requests that have
-        failed, which Chromium lists, too: nodes are killed, and a key may not exist."""
+        """What the page has written to the console of the browser since the last call, such as exceptions. Without the
+        requests that have failed, which Chromium lists, too: nodes are killed, and a key may not exist."""
         return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
+
+    def unexplained(self):
+        """The failed requests and the exceptions for which the page has shown no message yet (failures.js)."""
+        return self.driver.execute_script("return window.unexplained ?? []")
+
+    def check(self):
+        failures = self.unexplained()
+        self.wait(lambda: not failures or not self.unexplained(), f"a message about {failures[:5]}")
+        errors = self.errors()
+        assert not errors, errors

@@ -60,7 +60,7 @@ class ShortHistoryTest(PageTest):
         self.open("#/keys?show=deleted")
         self.browser.find("main td", "short/a")
         self.browser.wait(lambda: "Searching" not in self.browser.find("main").text, "the end of the search")
-        self.assertEqual(self.browser.all(".problem"), [])
+        self.assertEqual(self.browser.all("main .problem, #outdated:not([hidden])"), [])
 
 
 if __name__ == "__main__":

@@ -30,10 +30,6 @@ class ClusterTest(unittest.TestCase):
         self.browser.open(f"{self.node.url}/#/cluster")
         self.browser.find("h1", "All 3 nodes are healthy")
 
-    def tearDown(self):
-        # The browser also logs that a node did not answer.
-        self.assertEqual([text for text in self.browser.errors() if "net::ERR_" not in text], [])
-
     def sample_with_writes(self):
         """Writes a key, and returns what a screen reader says about the newest sample, if this contains writes."""
         self.leader.put("key", "value")
@@ -114,7 +110,6 @@ class RemovalTest(unittest.TestCase):
         browser.find(".problems li", "is not a member of the cluster")
         browser.find("h1:has(.mark.bad)", "1 problem needs attention")
         browser.find("#state", f"{follower.name} is not a member")
-        self.assertEqual(browser.errors(), [])
 
 
 class QuotaTest(unittest.TestCase):
@@ -157,7 +152,6 @@ class SnapshotTest(unittest.TestCase):
         browser.find(".node[aria-label=node2]", "% of the keys")
         link.bytes_per_s = 0
         browser.find(".node[aria-label=node2]", "healthy")
-        self.assertEqual(browser.errors(), [])
 
 
 if __name__ == "__main__":

@@ -35,9 +35,8 @@ class FrameTest(PageTest):
                                  "-d", json.dumps({"id": "page", "read": [""]})], capture_output=True, check=True)
         self.open()
         self.browser.click("dialog button", "Cancel")
-        state = self.browser.find("#state a", "requires a token")
-        self.browser.driver.execute_script("document.dispatchEvent(new Event('visibilitychange'))")  # it asks now
-        self.browser.wait(lambda: self.browser.find("#state a").id != state.id, "the state is shown again")
+        self.browser.find("#state a", "requires a token")
+        self.browser.find("main button", "Enter a token")
         self.assertEqual(self.browser.all("dialog"), [])  # it does not ask a second time
         self.browser.click("#token")
         self.browser.find("#token-text").send_keys(json.loads(answer.stdout)["token"])

@@ -78,7 +78,7 @@ class LocksTest(PageTest):
         self.browser.find("main td a", "session/<i>")
         remaining = self.remaining(lease)
         self.browser.wait(lambda: self.remaining(lease) < remaining - 1, "time passes")
-        row.find_element("css selector", "button").click()  # Renew
+        row.find_element("css selector", ".bar button").click()  # Renew
         self.browser.wait(lambda: self.remaining(lease) > remaining - 0.5, "the lease is renewed")
         row.find_element("css selector", ".danger").click()
         self.browser.find("dialog li", "session/b#")
@@ -91,7 +91,7 @@ class LocksTest(PageTest):
             status, _ = request(self.node.http, f"DELETE /leases/{json.loads(lease)['id']}")
             self.assertIn(status, (200, 404))  # it may have ended since the list
         leases = sorted(json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"] for _ in range(101))
-        self.open(f"#/leases/{leases[0]}")
+        self.open("#/leases")
         self.row(str(leases[0]))
         self.assertEqual(len(self.browser.all("main tbody tr")), 100)
         self.browser.click("main a", "Next page")

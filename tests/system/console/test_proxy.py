@@ -84,9 +84,9 @@ class ProxyTest(EditorTest):
             self.browser.open(f"http://{page}:{self.port}/page")
             self.browser.driver.execute_async_script(WRITE, f"http://{target}:{self.port}/txn")
             self.assertIsNone(self.node.get("foreign"))
+            self.browser.errors()  # the refusal
         self.browser.driver.execute_async_script(WRITE, "/txn")  # the same from the console's origin
         self.assertEqual(self.node.get("foreign"), "")
-        self.browser.errors()  # the refusals
 
 
 if __name__ == "__main__":

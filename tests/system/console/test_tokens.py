@@ -86,8 +86,7 @@ class TokensTest(PageTest):
         self.browser.find("#lock-name").send_keys("app/")
         self.browser.find("main tr", "app/<b>x")
         self.assertNotIn("secret", self.browser.find("main").text)
-        self.browser.click("main tr button")
-        self.browser.find(".notice.error", "lacks the permission 'write'")
+        self.browser.wait(lambda: not self.browser.all("main tr button")[0].is_displayed(), "no Release")
 
         self.open_with(part, "#/changes")
         self.browser.find("main li", "app/color")
