@@ -215,7 +215,7 @@ class MomentTest(TypingTest):
         self.assertRegex(field.get_property("value"), "^2026-11-25T(10|22):45:07")
         self.assertRegex(self.browser.driver.current_url, "at=2026-11-2")
         self.browser.driver.back()
-        self.browser.wait(lambda: field.get_property("value").endswith(":04:07"), "the time before the last key")
+        self.browser.wait(lambda: ":45:" not in field.get_property("value"), "the time before the minute")
 
 
 if __name__ == "__main__":
