@@ -143,8 +143,8 @@ class InputMethodTest(TypingTest):
                 self.compose(step)
             self.insert("é")
             self.expect_saved(key, "é")
-        # Chromium tries to keep the style of lines that it deletes, and reports that the page's policy forbids that.
-        self.assertEqual([error for error in self.browser.errors() if "Applying inline style" not in error], [])
+            # Chromium tries to keep the style of lines that it deletes, and reports that the policy forbids that.
+            self.assertEqual([error for error in self.browser.errors() if "Applying inline style" not in error], [])
 
 
 class MergeTest(TypingTest):
