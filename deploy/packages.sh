@@ -2,19 +2,21 @@
 # Provides the Debian packages of the given groups; the default is `build`. If all are there, it does nothing and needs no rights.
 #
 # Debian enables the service of a package that it installs. So such packages are only unpacked into build-servers/, where the
-# tests find them, and only their libraries are installed. Remove that folder to get newer versions.
+# tests find them, and only their libraries are installed. Remove that folder to get newer versions. A program that Debian lacks
+# is installed there from conda-forge, with micromamba.
 #
 # usage: packages.sh [GROUP...]
 set -eu
 umask 022 # tests run some servers as another user
 here=$(cd "$(dirname "$0")/.." && pwd)
 servers=$here/build-servers
-to_install="" to_unpack=""
+to_install="" to_unpack="" from_conda=""
 
 is_installed() { dpkg-query -W -f='${Status}' "$1" 2> /dev/null | grep -q 'ok installed'; }
 has() { command -v "$1" > /dev/null; }
 install() { for package; do is_installed "$package" || to_install="$to_install $package"; done; }
 unpack() { for package; do [ -e "$servers/unpacked/$package" ] || to_unpack="$to_unpack $package"; done; }
+conda() { has "$1" || [ -x "$servers/conda/$1/bin/$1" ] || from_conda="$from_conda $1"; }
 
 select_group() {
     case $1 in
@@ -41,6 +43,9 @@ select_group() {
         # Chromium needs a session bus, and the default one brings the services of systemd and D-Bus.
         is_installed dbus-user-session || install dbus-x11
         install chromium chromium-driver python3-selenium libnss3-tools ;;
+    firefox)
+        install firefox-esr python3-selenium python3-websocket
+        conda geckodriver ;;
     go) install golang-go golang-etcd-server-dev ;;
     ailments)
         install e2fsprogs strace
@@ -80,6 +85,11 @@ bookworm) postgresql=15 promtool=prometheus ;;
 *) postgresql=17 promtool=promtool ;;
 esac
 for group in ${*:-build}; do select_group "$group"; done
+
+for program in $from_conda; do
+    has micromamba || { echo "Debian has no $program: put it on the PATH, or micromamba, which installs it" >&2; exit 1; }
+    micromamba create --yes --quiet --prefix "$servers/conda/$program" --override-channels --channel conda-forge "$program" >&2
+done
 
 if [ -n "$to_unpack" ]; then
     echo "unpacking into $servers:$to_unpack" >&2

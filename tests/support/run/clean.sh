@@ -8,7 +8,7 @@ unset LANGUAGE NO_COLOR COLUMNS LINES XDG_STATE_HOME CONURE_TOKEN CONURE_SEEDS C
     $(env | grep -o '^ETCD\(CTL\)\?_[A-Z_]*')
 [ -n "$CONURE_DOWNLOADS" ] || unset SSL_CERT_FILE $(env | grep -io '^[a-z]*_proxy')
 servers=$(cd "${0%/*}/../../.." && pwd)/build-servers # see deploy/packages.sh
-export PATH="$PATH:/usr/sbin:/sbin:$servers/usr/bin:$servers/usr/sbin:$servers/sbin"
+export PATH="$PATH:/usr/sbin:/sbin:$servers/usr/bin:$servers/usr/sbin:$servers/sbin:$servers/conda/geckodriver/bin"
 export LC_ALL=C.UTF-8 TZ=UTC TERM=xterm no_proxy="${no_proxy:+$no_proxy,}localhost,127.0.0.1"
 [ -n "$CONURE_DOWNLOADS" ] || unset no_proxy
 # The developer's settings file would send the shell's commands to a real cluster.

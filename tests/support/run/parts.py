@@ -23,6 +23,7 @@ class Part:
     packages: str = "quick"  # groups of deploy/packages.sh
     build: str = "build"
     setup: str = "default"
+    variables: str = ""  # NAME=VALUE, for the tests
     targets: str = ""  # of ninja, to build although no test needs them
     concerns: str = ""  # beginnings of paths; if there are any, --all runs the part only after a change to one
     is_gate: bool = False  # --all stops if it fails
@@ -54,6 +55,7 @@ ALL = {
 NIGHTLY = {
     "other_release": Part("other_release", packages="debootstrap"),
     "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments balancers", setup="nightly"),
+    "firefox": Part("console_basics console", packages="quick system firefox", variables="CONURE_BROWSER=firefox"),
     "load": Part("nightly",
                  without="faults bench models memtable mutants analyzer fuzzers packages programs scripts kernels",
                  packages=SYSTEM, setup="nightly"),

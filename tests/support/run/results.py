@@ -7,7 +7,7 @@ import re
 import subprocess
 
 FAILURE_LINES = 25  # of each failed test, repeated above the totals, because CI may keep only the end of the output
-# What the kernel, the file system or the build of a CI machine may lack. Any other skip is a failure there.
+# What the kernel, the file system, the build or the browser of a CI machine may lack. Any other skip fails there.
 EXCUSED = re.compile("|".join([
     "this kernel has no ",
     "cannot create a disk with (btrfs|xfs): mount: ",
@@ -16,6 +16,7 @@ EXCUSED = re.compile("|".join([
     "is not on a block device",
     "cannot evict pages",
     "AddressSanitizer",
+    "needs Chromium's ",  # in the part `firefox`
     "not those of etcd 3.4",  # on Debian 13
     "etcd 3.4 cannot bump the revision",  # on Debian 12
 ]))

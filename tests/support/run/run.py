@@ -127,7 +127,7 @@ def main():
             continue
         seed = [f"CONURE_TEST_SEED={new_seed}"] if name in NIGHTLY else []
         print("====", name, *seed, flush=True)
-        found = run_part(name, part, [f"CONURE_BASE={base or ''}", *seed])
+        found = run_part(name, part, [f"CONURE_BASE={base or ''}", *seed, *part.variables.split()])
         tests += found
         lines += summary_of(name, found, ", ".join([str(stopwatch), *seed]))
         outcomes = {test.outcome for test in found}

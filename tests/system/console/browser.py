@@ -1,13 +1,16 @@
-"""A real Chromium that shows the console of a real node."""
+"""A real browser that shows the console of a real node: Chromium, or Firefox with CONURE_BROWSER=firefox."""
 
+import json
 import os
 import pathlib
 import shutil
+import unittest
 
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
+from selenium.webdriver.firefox.service import Service as FirefoxService
 from selenium.webdriver.support.ui import WebDriverWait
 
 WAIT_S = 120
@@ -15,29 +18,14 @@ FAILURES = pathlib.Path(__file__).with_name("failures.js").read_text()
 # Without them, Chromium asks servers of its makers for updates and settings.
 QUIET = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync"]
+# Firefox then resolves no name but localhost, and cannot reach the servers of its makers through a proxy either.
+OFFLINE = {"network.dns.disabled": True, "network.proxy.type": 0}
 
 
-class Browser:
+class AnyBrowser:
     """Also a context manager. Elements are found by CSS selectors.
 
     When a page is left or the browser is closed, `check` fails the test if the page has hidden a failure."""
-
-    def __init__(self, width=1280, height=800, is_dark=False, flags=(), home=None):
-        """With `home`, it presents the client certificate that is installed in that directory, without asking."""
-        options, environment = webdriver.ChromeOptions(), None
-        if home:
-            environment = os.environ | {"HOME": str(home)}
-            options.add_experimental_option("prefs", {"profile.content_settings.exceptions.auto_select_certificate": {
-                "https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}})
-        for argument in QUIET + list(flags) + (["--no-sandbox"] if os.geteuid() == 0 else []):
-            options.add_argument(argument)
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        options.binary_location = shutil.which("chromium")
-        self.driver = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"), env=environment))
-        self.command("Page.addScriptToEvaluateOnNewDocument", source=FAILURES)
-        self.resize(width, height)
-        self.command("Emulation.setEmulatedMedia",
-                     features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
 
     def __enter__(self):
         return self
@@ -48,13 +36,6 @@ class Browser:
                 self.check()
         finally:
             self.driver.quit()
-
-    def command(self, name, **parameters):
-        return self.driver.execute_cdp_cmd(name, parameters)
-
-    def resize(self, width, height):
-        self.command("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
-                     mobile=width < 600)
 
     def open(self, address):
         try:
@@ -84,11 +65,6 @@ class Browser:
     def save_picture(self, path):
         self.driver.save_screenshot(path)
 
-    def errors(self):
-        """What the page has written to the console of the browser since the last call, such as exceptions. Without the
-        requests that have failed, which Chromium lists, too: nodes are killed, and a key may not exist."""
-        return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
-
     def unexplained(self):
         """The failed requests and the exceptions for which the page has shown no message yet (failures.js)."""
         return self.driver.execute_script("return window.unexplained ?? []")
@@ -98,3 +74,81 @@ class Browser:
         self.wait(lambda: not failures or not self.unexplained(), f"a message about {failures[:5]}")
         errors = self.errors()
         assert not errors, errors
+
+
+class Chromium(AnyBrowser):
+    def __init__(self, width=1280, height=800, is_dark=False, flags=(), home=None):
+        """With `home`, it presents the client certificate that is installed in that directory, without asking."""
+        options, environment = webdriver.ChromeOptions(), None
+        if home:
+            environment = os.environ | {"HOME": str(home)}
+            options.add_experimental_option("prefs", {"profile.content_settings.exceptions.auto_select_certificate": {
+                "https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}})
+        for argument in QUIET + list(flags) + (["--no-sandbox"] if os.geteuid() == 0 else []):
+            options.add_argument(argument)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        options.binary_location = shutil.which("chromium")
+        self.driver = webdriver.Chrome(options=options, service=Service(shutil.which("chromedriver"), env=environment))
+        self.command("Page.addScriptToEvaluateOnNewDocument", source=FAILURES)
+        self.resize(width, height)
+        self.command("Emulation.setEmulatedMedia",
+                     features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
+
+    def command(self, name, **parameters):
+        return self.driver.execute_cdp_cmd(name, parameters)
+
+    def resize(self, width, height):
+        self.command("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
+                     mobile=width < 600)
+
+    def errors(self):
+        """What the page has written to the console of the browser since the last call, such as exceptions. Without the
+        requests that have failed, which Chromium lists, too: nodes are killed, and a key may not exist."""
+        return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
+
+
+class Firefox(AnyBrowser):
+    """WebDriver BiDi takes the place of Chromium's DevTools protocol. A test that needs more of that is skipped."""
+
+    def __init__(self, width=1280, height=800, **others):
+        import websocket  # only the part `firefox` installs it
+        if any(others.values()):
+            raise unittest.SkipTest("needs Chromium's options")
+        options = webdriver.FirefoxOptions()
+        options.add_argument("--headless")
+        for name, value in OFFLINE.items():
+            options.set_preference(name, value)
+        options.set_capability("webSocketUrl", True)
+        options.binary_location = shutil.which("firefox-esr")
+        self.driver = webdriver.Firefox(options=options, service=FirefoxService("geckodriver", log_path=os.devnull))
+        address = self.driver.capabilities["webSocketUrl"]
+        self.socket, self.log = websocket.create_connection(address, WAIT_S, suppress_origin=True), []
+        self.send("session.subscribe", events=["log.entryAdded"])
+        self.command("Page.addScriptToEvaluateOnNewDocument", source=FAILURES)
+        self.resize(width, height)
+
+    def send(self, method, **parameters):
+        self.socket.send(json.dumps({"id": 1, "method": method, "params": parameters}))
+        while (message := json.loads(self.socket.recv()))["type"] == "event":
+            self.log.append(message["params"]["text"])
+        assert message["type"] == "success", message
+        return message["result"]
+
+    def command(self, name, **parameters):
+        if name == "Page.addScriptToEvaluateOnNewDocument":
+            return self.send("script.addPreloadScript", functionDeclaration=f"() => {{{parameters['source']}\n}}")
+        if name == "Page.removeScriptToEvaluateOnNewDocument":
+            return self.send("script.removePreloadScript", **parameters)
+        raise unittest.SkipTest(f"needs Chromium's command {name}")
+
+    def resize(self, width, height):
+        self.send("browsingContext.setViewport", context=self.driver.current_window_handle,
+                  viewport={"width": width, "height": height})
+
+    def errors(self):
+        self.send("session.status")  # earlier events arrive before the response
+        found, self.log = self.log, []
+        return found
+
+
+Browser = {"chromium": Chromium, "firefox": Firefox}[os.environ.get("CONURE_BROWSER", "chromium")]
