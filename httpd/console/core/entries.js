@@ -66,7 +66,7 @@ function parse(text, at, fail) {
     throw fail(at, 'the file ends before the end of this object or list.');
   let object;
   try {
-    object = JSON.parse(text.slice(at, end).replace(/("lease"\s*:\s*)([1-9]\d{15,})/g, '$1"$2"')); // too large for a number
+    object = JSON.parse(text.slice(at, end).replace(/("lease"\s*:\s*)(\d{16,})(?![\d.eE])/g, '$1"$2"')); // too large for a number
   } catch {
     throw fail(at, 'this is not valid JSON.');
   }

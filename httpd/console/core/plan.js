@@ -5,6 +5,7 @@ import {Problem} from './api.js';
 import {bytesOfKey, isEqual, readable} from './bytes.js';
 import {isEtcdLock, isOwnLease, leasesOf, readLeaseIds, wouldBecomePermanent} from './expiry.js';
 import {readAll} from './present.js';
+import {isAllowed} from './scope.js';
 import {keysText} from './undo.js';
 
 /** @typedef {{bytes: Uint8Array, expiry?: import('./expiry.js').Lease | null}} Entry */
@@ -47,6 +48,9 @@ export async function planImport(entries, onRead) {
   const {write = [], same = [], ...skipped} =
     /** @type {any} */ (Object).groupBy(entries, (/** @type {[string, Entry]} */ [key, entry]) =>
       decide(key, entry, present.get(key), ids.get(key)?.lease));
+  for (const [key] of write)
+    if (!await isAllowed({write: key}))
+      throw new Problem(403, `Nothing was written, because your token may not write ${readable(key)}.`);
   const leases = await leasesOf(new Map(write.flatMap(([key]) => ids.get(key)?.lease ? [[key, ids.get(key) ?? {}]] : [])));
   const changes = write.map(([key, {bytes, expiry = null}]) => {
     const stored = present.get(key), before = stored ? {...stored, lease: leases.get(key) ?? null} : null;

@@ -2,7 +2,7 @@
 
 import {lines, list} from './api.js';
 import {bytesOf, keyOf} from './bytes.js';
-import {attempt, notify, withProgress} from './dialog.js';
+import {act, notify, withProgress} from './dialog.js';
 import {askForLostTtl, leaseOf} from './expiry.js';
 import {writeAll} from './write.js';
 
@@ -49,7 +49,7 @@ async function undoAll(total, undo) {
 
 /** Shows the text with the button Undo, which calls both functions: count() says how many keys undo(write) will write. */
 function offer(text, count, undo) {
-  notify(text, {action: {text: 'Undo', run: () => attempt(async () => notify(await undoAll(await count(), undo)))}});
+  notify(text, {action: {text: 'Undo', run: () => act(async () => notify(await undoAll(await count(), undo)))}});
 }
 
 /** For changes that writeAll has returned: {key, bytes, written}, with `before`, the former value {bytes} or null.

@@ -6,7 +6,7 @@ import {isSame, planCopy, writeCopies} from '../core/copy.js';
 import {ask, notify} from '../core/dialog.js';
 import {h} from '../core/dom.js';
 import {countKeys} from '../core/folder.js';
-import {describe} from '../core/restore.js';
+import {describe} from '../core/preview.js';
 import {keysText, locksText, offerUndo} from '../core/undo.js';
 import {keyOfName, nameInput} from './placing.js';
 

@@ -3,13 +3,14 @@
 
 import {addressOf} from '../core/address.js';
 import {keyOf, keyOfText, readable} from '../core/bytes.js';
-import {attempt, showProblem} from '../core/dialog.js';
+import {act, showProblem} from '../core/dialog.js';
 import {fill, h, headOf, keepFocus} from '../core/dom.js';
 import {readBackwards, readChanges} from '../core/events.js';
 import {commonFolder} from '../core/folder.js';
 import {follow} from '../core/follow.js';
 import {listAll} from '../core/present.js';
 import {askToRestore} from '../core/restore.js';
+import {ifAllowed} from '../core/scope.js';
 import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
 
@@ -66,9 +67,9 @@ function deletersText(differences) {
 async function restoreGroup(group) {
   const missing = await missingKeys(group), found = new Map(), again = new Map();
   const {folder: prefix, first: from, last} = group;
-  await readChanges({prefix, from, event: 'delete', authors: true}, ({key, revision, author, previous}) => {
+  await readChanges({prefix, from, event: 'delete', authors: true}, ({key, revision, time, author, previous}) => {
     if (missing.has(key) && revision <= last)
-      found.set(key, {key, old: previous, now: null, author});
+      found.set(key, {key, old: previous, now: null, author, note: `deleted by ${nameOfAuthor(author)}${time ? `, ${timeText(time)}` : ''}`});
     else if (missing.has(key))
       again.set(key, `${readable(key)} (deleted by ${nameOfAuthor(author)})`);
   });
@@ -82,9 +83,14 @@ async function restoreGroup(group) {
 
 function rowOf(group, onRestored) {
   const {keys, folder, first, time} = group, [key] = keys;
-  const restoreIt = async () => await attempt(() => restoreGroup(group)) && onRestored();
-  const state = h('td', {}, h('button', {class: 'primary', onclick: restoreIt}, 'Restore'));
-  missingKeys(group).then(missing => missing.size || fill(state, h('span', {class: 'faint'}, 'exists again')), () => {});
+  const restoreIt = async () => await act(() => restoreGroup(group)) && onRestored();
+  const button = h('button', {class: 'primary', onclick: restoreIt}, 'Restore');
+  const state = h('td', {}, ifAllowed(keys.size === 1 ? {write: key} : {writeIn: folder}, button));
+  missingKeys(group).then(missing => missing.size || fill(state, h('span', {class: 'faint'}, 'exists again')), error => {
+    group.row = null; // the next drawing tries again
+    if (error.name !== 'AbortError')
+      state.append(h('p', {class: 'problem'}, error.message));
+  });
   return h('tr', {},
     h('td', {}, h('a', {href: addressOf('keys', keys.size === 1 ? key : folder, {at: first - 1}),
                         title: 'Show the state before the deletion'}, nameOf(group))),

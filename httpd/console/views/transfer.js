@@ -9,7 +9,7 @@ import {revisionAt} from '../core/events.js';
 import {leasesOf} from '../core/expiry.js';
 import {planImport} from '../core/plan.js';
 import {readAll} from '../core/present.js';
-import {describe} from '../core/restore.js';
+import {describe} from '../core/preview.js';
 import {readableParts} from '../core/scope.js';
 import {keysText, reportWritten} from '../core/undo.js';
 import {checkSizes, writeAll} from '../core/write.js';

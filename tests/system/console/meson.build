@@ -6,6 +6,7 @@ foreach name : [
   'test_cluster',
   'test_changes',
   'test_current',
+  'test_deleted',
   'test_editor',
   'test_expiry',
   'test_faults',

@@ -166,6 +166,8 @@ class TransferTest(FilesTest):
         path = self.write("many.json", "".join(lines))
         self.preview("many/", path)
         self.browser.find("dialog", "5,000 keys will be created")
+        self.browser.click("dialog button", "Show more (100 of 5,000 shown)")
+        self.browser.wait(lambda: len(self.browser.all("dialog summary")) == 200, "the second page")
         self.node.put("many/7", "of somebody else")
         # The page stops after the first request.
         self.browser.driver.execute_script("""
@@ -185,6 +187,25 @@ class TransferTest(FilesTest):
         self.browser.find(".notice", "Undone: 4,999 keys")
         self.assertIn('"count":1', self.node.ask("GET", "/kv?prefix=many/&count_only=true"))
 
+    def test_import_whose_response_was_lost_is_counted_and_undone(self):
+        self.preview("lost/", self.write("lost.csv", "key,value\na,1\nb,2\n"))
+        self.browser.find("dialog", "2 keys will be created")
+        self.browser.driver.execute_script("""
+            const real = fetch;
+            window.fetch = async (target, options) => {
+              const response = await real(target, options);
+              if (target !== './txn')
+                return response;
+              window.fetch = real;
+              return new Response('{"detail":"the proxy has failed"}', {status: 500});
+            };""")
+        self.browser.click("dialog .primary", "Import 2 keys")
+        self.browser.find("dialog .problem", "the proxy has failed")
+        self.browser.click("dialog .primary", "Continue")
+        self.assertNotIn("Skipped", self.browser.find(".notice", "Imported: 2 keys").text)
+        self.browser.click(".notice button", "Undo")
+        self.browser.find(".notice", "Undone: 2 keys")
+
     def test_token_of_one_folder_exports_and_imports_only_this(self):
         self.node.put("own/a", "1")
         self.node.put("foreign/a", "1")
@@ -200,6 +221,13 @@ class TransferTest(FilesTest):
         self.replace("#import-to", Keys.ENTER)
         self.browser.find(".notice.error", "lacks the permission 'read' for foreign/a")
         self.assertEqual(self.repl("get", "own/a", "--raw"), "1")
+
+    def test_nothing_is_imported_if_the_token_may_not_write_a_key(self):
+        token = self.repl("token", "create", "half", "--read", "half/", "--write", "half/a").strip()
+        self.addCleanup(self.repl, "token", "delete", "half")
+        self.open_with(token, "#/keys/half/")
+        self.preview("half/", self.write("half.csv", "key,value\na,1\nb,2\n"))
+        self.browser.find(".notice.error", "your token may not write half/b")
 
 
 if __name__ == "__main__":
