@@ -26,13 +26,14 @@ addEventListener('beforeunload', event => {
 });
 
 /* An action may end between the two clicks, and the second click would then hit whatever has taken the button's place. */
-addEventListener('click', event => {
-  hasActed &&= event.detail > 1;
-  if (hasActed) {
-    event.preventDefault();
-    event.stopPropagation();
-  }
-}, {capture: true});
+for (const type of /** @type {const} */ (['mousedown', 'click']))
+  addEventListener(type, event => {
+    hasActed &&= event.detail > 1;
+    if (hasActed) {
+      event.preventDefault();
+      event.stopPropagation();
+    }
+  }, {capture: true});
 
 /** @param {string} heading
  * @param {string} verb */

@@ -1,6 +1,8 @@
 # A real browser that uses the console of real nodes. CI always runs these two, and the others after related changes.
 always = ['test_changes', 'test_frame']
 foreach name : [
+  'test_access',
+  'test_actions',
   'test_busiest',
   'test_certificate',
   'test_cluster',
@@ -17,6 +19,8 @@ foreach name : [
   'test_insight',
   'test_keys',
   'test_locks',
+  'test_outdated',
+  'test_pages',
   'test_prefixes',
   'test_properties',
   'test_proxy',

@@ -21,6 +21,15 @@ class FrameTest(PageTest):
         self.node.start()
         self.browser.find("#state", "node1 (leader)")
 
+    def test_all_tabs_fit_on_a_narrow_screen(self):
+        self.browser.resize(320, 640)
+        self.addCleanup(self.browser.resize, 1280, 800)
+        self.open("#/tokens")
+        first, last = self.browser.find("#views a").rect, self.browser.find("#views a", "Tokens").rect
+        bar = self.browser.find("#views").rect
+        self.assertLessEqual(last["x"] + last["width"], bar["x"] + bar["width"] + 1)
+        self.assertEqual(first["y"], last["y"])
+
     def test_skip_link_leads_to_the_content_of_the_same_view(self):
         self.open("#/locks")
         self.browser.find("main h1", "Locks")

@@ -1,0 +1,131 @@
+#!/usr/bin/python3
+"""The page never presents old or missing data as current."""
+
+import time
+from datetime import datetime, timezone
+
+from editor_test import EditorTest
+from every_view import VIEWS, EveryViewTest
+from page_test import kill_daemon, leader_of
+from support.lib.process import frozen
+from support.lib.testing import run_tests
+from support.lib.timing import exceeds
+
+OUTDATED = r"may be out of date: it was last current at .*\d:\d\d"
+
+
+def wait_until_current(browser):
+    browser.wait(lambda: not browser.all("#outdated:not([hidden])"), "the banner disappears")
+
+
+class SilentNodeTest(EveryViewTest):
+    def assert_silent(self):
+        begin = time.monotonic()
+        self.assertRegex(self.browser.find("#outdated", "is not responding").text, OUTDATED)
+        self.assertFalse(exceeds(time.monotonic() - begin, 5.5))
+        self.browser.find("#state:has(.mark.bad)", "is not responding")
+        self.assertNotIn("healthy", self.browser.driver.execute_script("return document.querySelector('h1').textContent"))
+
+    def test_frozen_node(self):
+        for view in VIEWS:
+            with self.subTest(view):
+                self.show(view, self.admin)
+                with frozen(*self.node.pids()):
+                    self.assert_silent()
+                wait_until_current(self.browser)
+
+    def test_killed_node(self):
+        for view in VIEWS:
+            with self.subTest(view):
+                self.show(view, self.admin)
+                self.node.kill()
+                self.assert_silent()
+                self.node.start()
+                wait_until_current(self.browser)
+
+    def test_views_that_are_opened_during_an_outage_recover(self):
+        for view in "#/keys/vault/", "#/keys/vault/password", "#/keys/vault/?at={at}":
+            self.show("#/locks", self.admin)
+            self.node.kill()
+            self.open(view.format(at=self.at))
+            self.browser.find("#outdated")
+            self.node.start()
+            self.browser.find(*VIEWS[view])
+            self.browser.find("[role=treeitem]", "password")
+
+
+class QuorumTest(EditorTest):
+    nodes_count = 3
+
+    def test_node_without_a_quorum_serves_its_keys_and_says_that_they_are_old(self):
+        self.node.put("app/color", "blue")
+        self.open("#/keys/app/")
+        self.browser.find(".contents", "blue")
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+        self.assertRegex(self.browser.find("#outdated", "leader").text, OUTDATED)
+        self.browser.driver.refresh()
+        self.browser.find(".contents td", "never")
+        self.browser.wait(lambda: "last current" in self.browser.find("#outdated").text, "the time of the last change")
+        self.cluster.revive(1)
+        self.cluster.revive(2)
+        wait_until_current(self.browser)
+        leader_of(self.cluster).put("app/color", "green")
+        self.browser.find(".contents", "green")
+
+
+class FreshnessTest(EditorTest):
+    def test_header_warns_of_a_daemon_that_keeps_crashing(self):
+        for daemon in "storaged", "raftd":  # the node's samples do not survive raftd
+            self.open("#/locks")
+            self.browser.find("#state .mark.good")
+            for _ in range(3):
+                pid = self.node.pid(daemon)
+                kill_daemon(self.node, daemon)
+                self.node.wait_until("a new daemon", lambda: pid not in self.node.pids() and self.node.is_ready())
+            self.browser.find("#state:has(.mark.warn)", "1 warning")
+            self.browser.click("#state a")
+            self.browser.find(".problems li", f"{daemon} on node1 has crashed 3 times")
+            self.node.stop()
+            self.node.start()
+
+    def test_folder_shows_its_values_as_of_a_time(self):
+        self.node.ask("PUT", "/kv/then/session?ttl=1h", "ann")
+        self.node.put("then/color", "red")
+        self.open("#/keys/then/?at=" + datetime.fromtimestamp(time.time() + 1, timezone.utc).strftime("%FT%TZ"))
+        self.browser.find(".contents tr", "red")
+        self.assertIn("ann", self.browser.find(".contents tr", "with its lease").text)
+
+    def test_differences_follow_a_restore_and_other_clients(self):
+        at = self.node.put("back/a", "old")
+        self.node.put("back/a", "new")
+        self.open(f"#/keys/back/?at={at}")
+        self.browser.click("button", "Restore this folder")
+        self.browser.click("dialog button.primary")
+        self.browser.find(".panel", "No keys in back/ have changed since then")
+        self.node.put("back/b", "")
+        self.browser.find(".panel", "Since then: 1 key created")
+
+    def test_draft_survives_a_look_at_the_past(self):
+        self.node.put("draft", "stored")
+        self.open("#/keys/draft")
+        self.browser.wait(lambda: self.value() == "stored", "the value")
+        self.edit("typed")
+        self.browser.click("button", "Other time")
+        self.browser.wait(lambda: self.value() == "stored", "the value of that time")
+        self.browser.click("button", "Back to now")
+        self.browser.wait(lambda: self.value() == "typed", "the draft")
+        self.save()
+        self.wait_for_value("draft", "typed")
+
+    def test_exception_is_shown(self):
+        self.node.put("thrown", "")
+        self.open("#/keys/thrown")
+        self.browser.driver.execute_script("URL.createObjectURL = () => { throw new Error('no memory'); }")
+        self.browser.click("button", "Download")
+        self.browser.find(".notice.error", "no memory")
+        self.assertIn("no memory", *self.browser.errors())
+
+
+if __name__ == "__main__":
+    run_tests()
