@@ -125,7 +125,7 @@ export async function change(method, path, {once = false, ...options} = {}) {
       isUnknown ||= error.status !== 503; // with 503, the node says that it has done nothing
       const isLast = Date.now() + ms > end;
       if (!isLast) {
-        showWait(error.message);
+        showWait(`The change is sent again for up to ${REPEAT_MS / 1000} seconds. Reason: ${error.message}`);
         await Promise.race([pause(ms), cancelled]);
       }
       if (isLast || cancel?.aborted)

@@ -32,7 +32,7 @@ function titleOf(cluster, problems) {
   if (problems.length)
     return [problems[0].kind, problems.length === 1 ? '1 problem needs attention' : `${problems.length} problems need attention`];
   if (mainDoubt())
-    return ['bad', 'The current state is unknown'];
+    return ['bad', 'The current state is unknown; this is the last known one'];
   return ['good', cluster.members.length === 1 ? 'The node is healthy' : `All ${cluster.members.length} nodes are healthy`];
 }
 
