@@ -196,7 +196,8 @@ export function readEntries(bytes, name = '') {
     if (isRecognized || !(error instanceof Problem))
       throw error;
     throw problem('The console imports only exports, and CSV with the header key,value. For settings in JSON, YAML, .env or ' +
-      `Java properties, and for a backup, use “${commandFor(name)}”. Convert TOML and INI to JSON or YAML first.` +
+      `Java properties, and for a backup, use “${commandFor(name)}”, whose option --prefix names a folder. ` +
+      'Convert TOML and INI to JSON or YAML first.' +
       (first === '{' ? ` If the file is an export, it has an error. ${error.message}` : ''));
   }
   if (SETTINGS.test(name) && !(isJson && isRecognized) && entries.size)

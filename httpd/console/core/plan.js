@@ -13,10 +13,11 @@ import {keysText} from './undo.js';
 
 const KEY_MAX = 1024; // bytes
 
-/** Why a key is skipped. The user must know that before the import. */
+/** Why a key is skipped. The user must know that before the import.
+ * @type {Record<string, string>} */
 const reasons = {
   lock: 'Only their clients may write the keys of etcd’s locks and elections.',
-  lostTtl: 'They had a lease, but the file does not say how long it lasts. To give them a TTL, use conure-repl import --assume-ttl.',
+  lostTtl: 'The file does not say how long the lease lasts. To choose a TTL, use conure-repl import --assume-ttl.',
   expires: 'The stored value is identical, but it will expire, although the key in the file is permanent.',
 };
 
@@ -24,7 +25,7 @@ const reasons = {
  * @param {Entry} entry
  * @param {Stored | undefined} stored
  * @param {string | undefined} id of the stored key's lease
- * @returns {'write' | 'same' | keyof reasons} */
+ * @returns {string} 'write', 'same' or one of the reasons */
 function decide(key, {bytes, expiry}, stored, id) {
   if (isEtcdLock(key, expiry?.id))
     return 'lock';
@@ -57,7 +58,7 @@ export async function planImport(entries, onRead) {
     const keepsLease = expiry?.id && expiry.id === before?.lease?.id && !isOwnLease(expiry.id, stored.revision);
     return {key, bytes, revision: stored?.revision ?? 0, before, lease: keepsLease ? expiry : expiry && {ttl_s: expiry.ttl_s}};
   });
-  const notes = Object.entries(reasons).filter(([name]) => skipped[name]).map(([name, reason]) =>
-    `${keysText(skipped[name].length)} will be skipped, beginning with ${readable(skipped[name][0][0])}. ${reason}`);
+  const notes = Object.entries(skipped).map(([name, {length, 0: [first]}]) =>
+    `${keysText(length)} will be skipped: ${readable(first)}${length > 1 ? ' and others' : ''}. ${reasons[name]}`);
   return {changes, same: same.length, notes};
 }

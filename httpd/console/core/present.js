@@ -20,7 +20,9 @@ async function readTogether(keys) {
   }
 }
 
-/** A Map from each key that exists to {bytes, revision}. */
+/** A Map from each key that exists to {bytes, revision}.
+ * @param {string[]} keys
+ * @param {(count: number) => void} onRead */
 export async function readAll(keys, onRead = () => {}) {
   const found = new Map();
   for (let at = 0; at < keys.length; at += KEYS_MAX) {

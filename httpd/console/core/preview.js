@@ -30,11 +30,9 @@ function detailsOf({key, old, now, note}, {name, sign}) {
 
 /** Returns the content for a dialog.
  * @param {Difference[]} differences
- * @param {object} [options]
- * @param {string} [options.restored] the word for what happens to a key that is missing
- * @param {number} [options.same] the number of further keys that do not differ
- * @param {Set<Difference>} [options.leftOut] if it is given, the user can add keys to it */
-export function describe(differences, {restored = 'restored', same = 0, leftOut} = {}) {
+ * @param {{restored?: string, same?: number, leftOut?: Set<Difference>}} options `restored` is the word for what happens to
+ *   a missing key, and `same` the number of further keys that do not differ. With `leftOut`, the user can leave keys out. */
+export function describe(differences, {restored = 'restored', same = 0, leftOut}) {
   const groups = kinds.map(({name, sign, includes}) =>
     ({name: name === 'restored' ? restored : name, sign, members: differences.filter(includes)}));
   const items = groups.flatMap(kind => kind.members.map(difference => ({difference, kind})));

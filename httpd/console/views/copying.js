@@ -1,11 +1,11 @@
 /* The questions before a key or a folder is copied or renamed. */
 
 import {go} from '../core/address.js';
+import {list} from '../core/api.js';
 import {readable} from '../core/bytes.js';
 import {isSame, planCopy, writeCopies} from '../core/copy.js';
 import {ask, notify} from '../core/dialog.js';
 import {h} from '../core/dom.js';
-import {countKeys} from '../core/folder.js';
 import {describe} from '../core/preview.js';
 import {keysText, locksText, offerUndo} from '../core/undo.js';
 import {keyOfName, nameInput} from './placing.js';
@@ -61,7 +61,7 @@ export async function askToCopy(from, {isFolder, isMove}) {
   /* A transaction cannot require that a folder has no further keys, so they are counted afterwards. */
   let text = `Moved ${keysText(copies.length)} from ${source} to ${target}.`;
   try {
-    const {count} = await countKeys(from, {at: done[0].written});
+    const {count} = await list('/kv', {prefix: from, count_only: true, at: done[0].written});
     if (count > locks)
       text += ` ${source} still has ${keysText(count - locks)} that another client added in the meantime.`;
     else if (!count)

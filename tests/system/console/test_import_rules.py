@@ -99,7 +99,7 @@ ACCEPTED = [
     ("x.ndjson", export(key="shared", value="2", ttl=7200, lease="SHARED"), "Imported: 1 key"),
     ("x.csv", "key,value\nown,1\n", "identical, but it will expire"),
     ("x.json", etcd(of_etcd("a", "1", lease=5), of_etcd("own", "2", lease="5"), of_etcd("b", "1", lease="0")),
-     "2 keys will be skipped, beginning with rules/a. They had a lease"),
+     "2 keys will be skipped: rules/a and others. The file does not say how long"),
     ("x.json", json.dumps([{"Key": "a", "Flags": 0, "Value": None, "Session": "adf4"}]), "--assume-ttl"),
     ("x.ndjson", export(key=f"lock/{LEASE:x}", lease=LEASE, ttl=7200) + export(), "etcd’s locks"),
 ]
