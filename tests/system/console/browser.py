@@ -110,9 +110,9 @@ class Chromium(AnyBrowser):
 class Firefox(AnyBrowser):
     """WebDriver BiDi takes the place of Chromium's DevTools protocol. A test that needs more of that is skipped."""
 
-    def __init__(self, width=1280, height=800, **others):
+    def __init__(self, width=1280, height=800, flags=(), **others):
         import websocket  # only the part `firefox` installs it
-        if any(others.values()):
+        if flags or others:
             raise unittest.SkipTest("needs Chromium's options")
         options = webdriver.FirefoxOptions()
         options.add_argument("--headless")
@@ -139,6 +139,9 @@ class Firefox(AnyBrowser):
             return self.send("script.addPreloadScript", functionDeclaration=f"() => {{{parameters['source']}\n}}")
         if name == "Page.removeScriptToEvaluateOnNewDocument":
             return self.send("script.removePreloadScript", **parameters)
+        if name == "Browser.setDownloadBehavior":
+            return self.send("browser.setDownloadBehavior",
+                             downloadBehavior={"type": "allowed", "destinationFolder": parameters["downloadPath"]})
         raise unittest.SkipTest(f"needs Chromium's command {name}")
 
     def resize(self, width, height):
