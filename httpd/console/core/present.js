@@ -1,8 +1,9 @@
 /* The present values of many keys, which are not all of a folder. */
 
 import {list, send} from './api.js';
-import {bytesOf, bytesOfKey, endAfter, keyOf, orderOf} from './bytes.js';
+import {bytesOf, endAfter, keyOf, orderOf} from './bytes.js';
 import {readableRuns} from './scope.js';
+import {memberOfKey} from './write.js';
 
 const KEYS_MAX = 1024; // operations of a transaction
 const PAGE = 1000; // keys of a list
@@ -10,7 +11,7 @@ const PAGE = 1000; // keys of a list
 /* If the values are too large for one answer, the keys are halved. */
 async function readTogether(keys) {
   try {
-    const body = JSON.stringify({then: keys.map(key => ({get: {key_base64: bytesOfKey(key).toBase64()}}))});
+    const body = JSON.stringify({then: keys.map(key => ({get: memberOfKey(key)}))});
     return (await (await send('POST', '/txn', {body})).json()).results;
   } catch (error) {
     if (error.status !== 413 || keys.length === 1)

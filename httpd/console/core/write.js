@@ -2,7 +2,7 @@
  * this revision, or 0: if it does not exist. So nothing is overwritten that the user has not seen. It keeps its expiry,
  * unless the change has another `lease` (expiry.js), or null for none.
  *
- * Transactions carry all keys and values in base64, whose size is known. As a JSON string, a byte can take six. */
+ * Transactions carry values and unusual keys in base64, whose size is known. As a JSON string, a byte can take six. */
 
 import {postJson, put, ttlOf} from './api.js';
 import {bytesOfKey} from './bytes.js';
@@ -14,6 +14,9 @@ const BATCH_MAX = 6 << 20; // other clients wait while a node reads it
 const SYNTAX_MAX = 160; // the names, the revision and the expiry of one change
 
 /* ---- one transaction ---- */
+
+/** The key in a request. Without a %, its text has only letters that JSON does not escape (bytes.js). */
+export const memberOfKey = key => key.includes('%') ? {key_base64: bytesOfKey(key).toBase64()} : {key};
 
 const base64Size = length => 4 * Math.ceil(length / 3);
 
@@ -31,7 +34,7 @@ export const fitTogether = changes =>
 export async function transact(changes) {
   const conditions = [], operations = [];
   for (const {key, bytes, revision, lease} of changes) {
-    const name = {key_base64: bytesOfKey(key).toBase64()};
+    const name = memberOfKey(key);
     const expiry = bytes && lease && (lease.id && !lease.isOwn ? {lease: JSON.rawJSON(lease.id)} : {ttl: ttlOf(lease)});
     conditions.push({...name, ...revision ? {revision} : {exists: false}});
     if (bytes !== undefined)
