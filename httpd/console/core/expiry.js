@@ -66,6 +66,7 @@ export async function leaseOf(id) {
 export async function readLeaseIds(versions, at) {
   const wanted = new Set(versions.map(({key}) => key)), found = new Map();
   let left = versions.map(version => ({...version, order: orderOf(version.key)})).sort((a, b) => a.order < b.order ? -1 : 1);
+  const newest = newestOf(versions);
   while (left.length) {
     const range = left.length === 1 ? {prefix: left[0].key} : {start: left[0].key, end: endAfter(left[left.length - 1].key)};
     /** @type {any} */
@@ -78,13 +79,15 @@ export async function readLeaseIds(versions, at) {
       const middle = left.length >> 1; // the token may not read what lies between the keys
       return new Map([...found, ...await readLeaseIds(left.slice(0, middle), at), ...await readLeaseIds(left.slice(middle), at)]);
     }
-    const newest = newestOf(left);
     if (!at && page.revision < newest) // this node is behind the leader
       return readLeaseIds(versions, newest);
-    for (const item of page.items.filter((/** @type {any} */ each) => wanted.has(keyOf(each))))
-      found.set(keyOf(item), item);
-    const last = page.more && orderOf(page.next);
-    left = page.more ? left.filter(({order}) => order > last) : [];
+    for (const item of page.items) {
+      const key = keyOf(item);
+      if (wanted.has(key))
+        found.set(key, item);
+    }
+    const last = page.more && orderOf(page.next), next = page.more ? left.findIndex(({order}) => order > last) : -1;
+    left = next < 0 ? [] : left.slice(next);
   }
   return found;
 }

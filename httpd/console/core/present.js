@@ -28,9 +28,9 @@ export async function readAll(keys, onRead = () => {}) {
   const found = new Map();
   for (let at = 0; at < keys.length; at += KEYS_MAX) {
     onRead(at);
-    for (const {get} of await readTogether(keys.slice(at, at + KEYS_MAX)))
+    for (const [index, {get}] of (await readTogether(keys.slice(at, at + KEYS_MAX))).entries())
       if (get.exists)
-        found.set(keyOf(get), {bytes: bytesOf(get, 'value'), revision: get.revision});
+        found.set(keys[at + index], {bytes: bytesOf(get, 'value'), revision: get.revision});
   }
   return found;
 }
