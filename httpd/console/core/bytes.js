@@ -65,12 +65,6 @@ export function keyOf(record, name = 'key') {
   return record[name] === undefined ? keyOfBytes(bytesOf(record, name)) : keyOfText(record[name]);
 }
 
-/** The same in a request: {[name]: text} or {[name_base64]: ...}. */
-export function memberOf(name, bytes) {
-  const text = textOfBytes(bytes);
-  return text === null ? {[name + '_base64']: bytes.toBase64()} : {[name]: text};
-}
-
 /** Two hexadecimal digits for each byte, with blanks between the bytes. */
 export function hexOf(bytes) {
   return bytes.toHex().replace(/..(?!$)/g, '$& ');

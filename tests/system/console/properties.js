@@ -3,7 +3,7 @@
 
 import {addressOf, parseAddress} from '/core/address.js';
 import {brief} from '/core/brief.js';
-import {bytesOf, bytesOfKey, endAfter, keyOf, keyOfBytes, keyOfText, memberOf, orderOf, readable} from '/core/bytes.js';
+import {bytesOf, bytesOfKey, endAfter, keyOf, keyOfBytes, keyOfText, orderOf, readable} from '/core/bytes.js';
 import {regions, showDifference} from '/core/diff.js';
 import {readEntries} from '/core/entries.js';
 import {commonFolder, foldersOf} from '/core/folder.js';
@@ -51,8 +51,9 @@ export const properties = {
   keysRoundTrip() {
     const bytes = someBytes(), key = keyOfBytes(bytes), text = someText();
     same(bytesOfKey(key), bytes, key);
-    same(keyOf(memberOf('key', bytes)), key, key);
-    same(bytesOf(memberOf('value', bytes), 'value'), bytes, key);
+    same(keyOf({key_base64: bytes.toBase64()}), key, key);
+    same(bytesOf({value_base64: bytes.toBase64()}, 'value'), bytes, key);
+    same(keyOf({key: text.toWellFormed()}), keyOfText(text), text);
     same(keyOfText(text), keyOfBytes(encode(text)), text);
     same(orderOf(key), String.fromCharCode(...bytes), key);
     same(orderOf(endAfter(key)) > orderOf(key), true, key);

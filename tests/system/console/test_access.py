@@ -15,13 +15,14 @@ window.fetch = (target, options) => {
   sent.push(options.headers.Authorization);
   return real(target, options);
 };"""
-CHANGES = ("New key", "Import", "Copy …", "Rename", "Delete", "Save", "Upload", "TTL", "Restore", "Release", "Renew", "Revoke",
-           "Add a node", "Replace", "Remove")
+CHANGES = ("New key", "Import", "Copy …", "Rename", "Delete", "Save", "Upload", "TTL", "Restore", "Release", "Renew",
+           "Revoke", "Add a node", "Replace", "Remove")
 
 
 class AccessTest(EveryViewTest):
     def create(self, name, **rights):
-        return json.loads(self.node.ask("POST", "/tokens", json.dumps({"id": name, **rights}), token=self.admin))["token"]
+        answer = self.node.ask("POST", "/tokens", json.dumps({"id": name, **rights}), token=self.admin)
+        return json.loads(answer)["token"]
 
     def delete(self, name):
         self.node.ask("DELETE", f"/tokens/{name}", token=self.admin)
@@ -92,7 +93,8 @@ class AccessTest(EveryViewTest):
 
     def test_read_only_token_is_offered_no_changes(self):
         token = self.create("reader", read=[""])
-        for view, shown in (VIEWS | {"#/leases": (".owners", " of 1 h"), "#/tokens": (".problem", "permission")}).items():
+        views = VIEWS | {"#/leases": (".owners", " of 1 h"), "#/tokens": (".problem", "permission")}
+        for view, shown in views.items():
             with self.subTest(view):
                 self.open_with(token, view.format(at=self.at))
                 self.browser.find(*shown)

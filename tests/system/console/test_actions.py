@@ -119,9 +119,8 @@ class ClickTest(ActionTest):
         self.assertEqual(self.changes(), [])
 
     def test_link_to_a_lease_shows_only_that_lease_and_revoke_names_its_lock(self):
-        leases = sorted((json.loads(self.node.ask("POST", f"/locks/job-{client}?ttl=10m&client={client}"))["lease"], client)
-                        for client in ("ann", "bob"))
-        (ended, _), (held, client) = leases
+        grants = {name: self.node.ask("POST", f"/locks/job-{name}?ttl=10m&client={name}") for name in ("ann", "bob")}
+        (ended, _), (held, client) = sorted((json.loads(grant)["lease"], name) for name, grant in grants.items())
         self.node.ask("DELETE", f"/leases/{ended}")
         self.open(f"#/leases/{ended}")
         self.browser.find("main", f"Lease {ended} has ended")
@@ -189,9 +188,10 @@ class AddTest(unittest.TestCase):
         address = self.browser.find("#raft-address")
         command, raft = self.browser.find("#new-command pre").text, f"127.0.0.1:{free_port()}"
         self.assertIn(f"--raft-addr {address.get_attribute('value')} ", command)
-        command = re.sub(r"--raft-addr \S+ --http-addr \S+", f"--raft-addr {raft} --http-addr 127.0.0.1:{free_port()}", command)
+        addresses = f"--raft-addr {raft} --http-addr 127.0.0.1:{free_port()}"
+        command = os.path.abspath(BUILD) + "/" + re.sub(r"--raft-addr \S+ --http-addr \S+", addresses, command)
         log = self.enterContext(open(self.node.folder / "new.log", "wb"))
-        launcher = subprocess.Popen(["sh", "-c", f"exec {os.path.abspath(BUILD)}/{command}"], cwd=self.node.folder, stderr=log)
+        launcher = subprocess.Popen(["sh", "-c", f"exec {command}"], cwd=self.node.folder, stderr=log)
         self.addCleanup(launcher.wait)
         self.addCleanup(launcher.terminate)
         self.browser.wait(lambda: "seeds_wrong" in (self.node.folder / "new.log").read_text(), "the node is refused")

@@ -24,7 +24,7 @@ class SilentNodeTest(EveryViewTest):
         self.assertRegex(self.browser.find("#outdated", "is not responding").text, OUTDATED)
         self.assertFalse(exceeds(time.monotonic() - begin, 5.5))
         self.browser.find("#state:has(.mark.bad)", "is not responding")
-        self.assertNotIn("healthy", self.browser.driver.execute_script("return document.querySelector('h1').textContent"))
+        self.assertNotIn("healthy", self.browser.find("h1").text)
 
     def test_frozen_node(self):
         for view in VIEWS:

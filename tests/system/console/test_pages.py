@@ -8,8 +8,9 @@ from support.lib.testing import run_tests
 
 
 class PagesTest(PageTest):
-    def put_all(self, keys):
-        self.node.ask("POST", "/txn", json.dumps({"then": [{"put": {"key": key, "value": "v"}} for key in keys]}))
+    def put_all(self, keys, **more):
+        puts = [{"put": {"key": key, "value": "v", **more}} for key in keys]
+        self.node.ask("POST", "/txn", json.dumps({"then": puts}))
 
     def texts(self, selector):
         return self.browser.driver.execute_script(
@@ -57,9 +58,10 @@ class PagesTest(PageTest):
         self.browser.find(".tree", "Matches: 450")
 
     def test_keys_of_a_lease(self):
-        lease, keys = json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"], [f"own/{number:04}" for number in range(1100)]
+        lease = json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"]
+        keys = [f"own/{number:04}" for number in range(1100)]
         for part in keys[:1000], keys[1000:]:
-            self.node.ask("POST", "/txn", json.dumps({"then": [{"put": {"key": key, "value": "", "lease": lease}} for key in part]}))
+            self.put_all(part, lease=lease)
         self.open(f"#/leases/{lease}")
         self.browser.click("main summary", "1,100 keys")
         self.assertEqual(self.read_to_the_end(".keys-of-lease a"), keys)
