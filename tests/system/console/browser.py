@@ -10,7 +10,9 @@ from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.firefox.service import Service as FirefoxService
+from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.ui import WebDriverWait
 
 WAIT_S = 120
@@ -107,6 +109,13 @@ class Chromium(AnyBrowser):
         return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
 
 
+class FirefoxElement(WebElement):
+    def send_keys(self, *keys):
+        """Firefox releases keys such as Control only at the end of a call, not at Keys.NULL."""
+        for part in "".join(keys).split(Keys.NULL):
+            super().send_keys(part)
+
+
 class Firefox(AnyBrowser):
     """WebDriver BiDi takes the place of Chromium's DevTools protocol. A test that needs more of that is skipped."""
 
@@ -121,6 +130,7 @@ class Firefox(AnyBrowser):
         options.set_capability("webSocketUrl", True)
         options.binary_location = shutil.which("firefox-esr")
         self.driver = webdriver.Firefox(options=options, service=FirefoxService("geckodriver", log_path=os.devnull))
+        self.driver._web_element_cls = FirefoxElement
         address = self.driver.capabilities["webSocketUrl"]
         self.socket, self.log = websocket.create_connection(address, WAIT_S, suppress_origin=True), []
         self.send("session.subscribe", events=["log.entryAdded"])
@@ -136,7 +146,8 @@ class Firefox(AnyBrowser):
 
     def command(self, name, **parameters):
         if name == "Page.addScriptToEvaluateOnNewDocument":
-            return self.send("script.addPreloadScript", functionDeclaration=f"() => {{{parameters['source']}\n}}")
+            function = f"() => {{ if (origin === 'null') return;\n{parameters['source']}\n}}"  # not in about:blank
+            return self.send("script.addPreloadScript", functionDeclaration=function)
         if name == "Page.removeScriptToEvaluateOnNewDocument":
             return self.send("script.removePreloadScript", **parameters)
         if name == "Browser.setDownloadBehavior":
