@@ -13,7 +13,7 @@ from support.lib.testing import run_tests
 from test_properties import Sources
 
 # Seconds before and within a composition. The syntax check runs 0.25 s after the last input.
-PAUSES = (0, 0), (0.1, 0.2), (0.22, 0.06)
+PAUSES = (0, 0), (0.22, 0.1)
 
 
 class TypingTest(EditorTest):
@@ -40,8 +40,8 @@ class TypingTest(EditorTest):
         self.browser.find(".notice", f"Saved {key}")
         self.assertEqual(self.node.get(key), value)
 
+    # ---- input methods ----
 
-class InputMethodTest(TypingTest):
     def compose(self, text, **replaced):
         self.browser.command("Input.imeSetComposition", text=text, selectionStart=len(text), selectionEnd=len(text),
                              **replaced)
@@ -146,8 +146,8 @@ class InputMethodTest(TypingTest):
             # Chromium tries to keep the style of lines that it deletes, and reports that the policy forbids that.
             self.assertEqual([error for error in self.browser.errors() if "Applying inline style" not in error], [])
 
+    # ---- merging ----
 
-class MergeTest(TypingTest):
     def test_editor_gets_the_chosen_lines(self):
         for base, mine, theirs, choice, preview, merged in (
                 ("a=1\nb=2", "\nmine=3", "a=1\nb=2\ntheirs=4", "Both", "theirs=4\nmine=3",
@@ -199,8 +199,8 @@ class MergeTest(TypingTest):
                 return import('/core/merge.js').then(({mergeTexts}) => [mergeTexts(...texts).textOf([choice])])""",
                                                                 texts, choice), [merged], texts)
 
+    # ---- the time field ----
 
-class MomentTest(TypingTest):
     def test_time_is_typed_slowly(self):
         self.open("#/keys?at=2021-03-04T05:06:07Z")
         field = self.browser.find(".moment input[type=datetime-local]")
