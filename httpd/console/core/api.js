@@ -61,6 +61,11 @@ async function problemOf(response) {
   }
 }
 
+/* A browser reports a body that was cut off as a TypeError. */
+function cutOff(error) {
+  throw error instanceof TypeError ? silence() : error;
+}
+
 async function exchange(method, path, {query = {}, headers = {}, body}, signals) {
   const {token, refusal} = access, signal = AbortSignal.any(signals.filter(Boolean));
   if (refusal)
@@ -69,6 +74,8 @@ async function exchange(method, path, {query = {}, headers = {}, body}, signals)
   const response = await fetch(target(path, query), {method, body, signal, headers: {...own, ...headers}}).catch(() => {
     throw signal.aborted ? signal.reason : silence();
   });
+  for (const name of ['arrayBuffer', 'json', 'text'])
+    response[name] = () => Response.prototype[name].call(response).catch(cutOff);
   if (response.status === 401)
     access.reject(token);
   if (!response.ok)
@@ -168,9 +175,7 @@ export async function* textLines(response) {
         await pause(0);
         begin = performance.now();
       }
-      const {value, done} = await reader.read().catch(error => {
-        throw error.name === 'AbortError' ? error : silence();
-      });
+      const {value, done} = await reader.read().catch(cutOff);
       if (done)
         return;
       const texts = value.split('\n');

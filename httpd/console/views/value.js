@@ -263,7 +263,8 @@ export function openValue(place, {key, options}) {
 
   async function begin() {
     const known = options.at ? null : drafts.get(key);
-    const [found, mayWrite] = await Promise.all([known?.base ?? readOrNothing(key, options.at), isAllowed({write: key}), loadArea()]);
+    const [found, mayWrite] = await Promise.all([known?.base ?? readOrNothing(key, options.at), isAllowed({write: key})]);
+    await loadArea(); // only now that the node responds, because Firefox never repeats a failed import
     if (isClosed)
       return;
     [base, isReadOnly] = [found, Boolean(options.at) || !mayWrite];
