@@ -5,14 +5,13 @@
  * A change is sent again until its outcome is known, which its Idempotency-Key makes safe. The user sees that, and can cancel. */
 
 import {access} from './access.js';
-import {actionSignal, showWait} from './action.js';
+import {actionSignal, showWait, whileSending} from './action.js';
 import {bytesOf, keyOf, keyOfBytes} from './bytes.js';
 import {setDoubt} from './doubts.js';
 
-const OVERDUE_MS = 3000; // a node answers a read within milliseconds; after this time, the page says that it may be out of date
-const TIMEOUT_MS = 30000; // then the read fails, and the next poll uses another connection
+const SILENCE_MS = 3000; // the frame's polls get a response within milliseconds, however long other requests take
+const TIMEOUT_MS = 60000; // of a read; the next poll uses another connection
 const REPEAT_MS = 20000; // the next leader is elected much sooner
-const GRACE_MS = 1000; // after Cancel, a change that is under way may still be answered, so that its outcome is known
 const BUSY_MS = 30; // a longer pause would be felt
 const KEYS = new Set(['key', 'prefix', 'start', 'end', 'after', 'delimiter']); // parameters that are keys (bytes.js)
 
@@ -61,6 +60,25 @@ async function problemOf(response) {
   }
 }
 
+let pending = 0, watchdog = 0;
+
+/* Raises a doubt if requests are pending and none is answered. Only a response ends it. */
+async function watched(request) {
+  const arm = () => { watchdog = setTimeout(() => setDoubt(watched, silence()), SILENCE_MS); };
+  if (!pending++)
+    arm();
+  try {
+    const response = await request;
+    clearTimeout(watchdog);
+    arm();
+    setDoubt(watched, null);
+    return response;
+  } finally {
+    if (!--pending)
+      clearTimeout(watchdog);
+  }
+}
+
 /* A browser reports a body that was cut off as a TypeError. */
 function cutOff(error) {
   throw error instanceof TypeError ? silence() : error;
@@ -71,7 +89,7 @@ async function exchange(method, path, {query = {}, headers = {}, body}, signals)
   if (refusal)
     throw new Problem(401, refusal);
   const own = {'X-Conure-Page': '1', ...token && {Authorization: `Bearer ${token}`}}; // httpd/http/origin.c
-  const response = await fetch(target(path, query), {method, body, signal, headers: {...own, ...headers}}).catch(() => {
+  const response = await watched(fetch(target(path, query), {method, body, signal, headers: {...own, ...headers}})).catch(() => {
     throw signal.aborted ? signal.reason : silence();
   });
   for (const name of ['arrayBuffer', 'json', 'text'])
@@ -85,15 +103,11 @@ async function exchange(method, path, {query = {}, headers = {}, body}, signals)
 
 /** Sends a request that changes nothing, and returns the response. */
 export async function send(method, path, options = {}) {
-  const {query = {}, body, signal} = options, timeout = new AbortController();
-  const mayTakeLong = body || query.count_only || query.search; // these read many keys before the response begins
-  const timers = mayTakeLong ? [] : [setTimeout(() => setDoubt(timeout, silence()), OVERDUE_MS),
-                                     setTimeout(() => timeout.abort(silence()), TIMEOUT_MS)];
+  const timeout = new AbortController(), timer = setTimeout(() => timeout.abort(silence()), TIMEOUT_MS);
   try {
-    return await exchange(method, path, options, [signal, actionSignal(), timeout.signal]);
+    return await exchange(method, path, options, [options.signal, actionSignal(), timeout.signal]);
   } finally {
-    timers.forEach(timer => clearTimeout(timer));
-    setDoubt(timeout, null);
+    clearTimeout(timer);
   }
 }
 
@@ -109,35 +123,35 @@ async function sendRead(path, options) {
   }
 }
 
+const unconfirmed = ({status, message}) => new Problem(504, 'The node did not confirm the change, but it may still take effect. ' +
+  `Check the result before you try again.${status ? ` Reason: ${message}` : ''}`);
+
 /** A change, which is part of an action (action.js). After 502 to 504, or no answer, it is repeated, unless it is
  * sent `once`. If it fails but may still take effect, the status of the problem is 504. */
 export async function change(method, path, {once = false, ...options} = {}) {
-  const end = Date.now() + (once ? 0 : REPEAT_MS), cancel = actionSignal(), giveUp = new AbortController();
+  const end = Date.now() + (once ? 0 : REPEAT_MS), cancel = actionSignal();
   const headers = {...!once && {'Idempotency-Key': keyOfBytes(crypto.getRandomValues(new Uint8Array(16)))}, ...options.headers};
   const cancelled = new Promise(resolve => cancel?.addEventListener('abort', resolve));
-  cancelled.then(() => pause(GRACE_MS)).then(() => isUnderWay && giveUp.abort(silence()));
-  let isUnderWay = false, isUnknown = false;
+  let isUnknown = false;
   cancel?.throwIfAborted();
   for (let ms = 100; ; ms = Math.min(2 * ms, 2000)) {
     try {
-      isUnderWay = true;
-      const response = await exchange(method, path, {...options, headers}, [giveUp.signal]).finally(() => { isUnderWay = false; });
+      const response = await whileSending(signal => exchange(method, path, {...options, headers}, [signal]));
       written = Math.max(written, Number(response.headers.get('X-Conure-Revision') ?? 0));
       showWait('');
       writes.dispatchEvent(new Event('change'));
       return response;
     } catch (error) {
-      if (![0, 502, 503, 504].includes(error.status))
+      if (![0, 502, 503, 504].includes(error.status) && error.name !== 'AbortError')
         throw error;
       isUnknown ||= error.status !== 503; // with 503, the node says that it has done nothing
       const isLast = Date.now() + ms > end;
-      if (!isLast) {
+      if (!isLast && !cancel?.aborted) {
         showWait(`The change is sent again for up to ${REPEAT_MS / 1000} seconds. Reason: ${error.message}`);
         await Promise.race([pause(ms), cancelled]);
       }
       if (isLast || cancel?.aborted)
-        throw isUnknown ? new Problem(504, 'The node did not confirm the change, but it may still take effect. ' +
-          `Check the result before you try again. ${error.message}`) : isLast ? error : cancel.reason;
+        throw isUnknown ? unconfirmed(error) : isLast ? error : cancel.reason;
     }
   }
 }

@@ -1,6 +1,6 @@
 /* Questions to the user, and short messages that disappear. */
 
-import {actionSignal, nextStep, openProgress} from './action.js';
+import {actionSignal, nextStep, openDialog, openProgress} from './action.js';
 import {fill, h, keepFocus} from './dom.js';
 
 /** Shows a dialog, and resolves to the `value` of the button that was pressed, or to null (Escape). The content is a
@@ -21,7 +21,10 @@ export function ask(title, content, actions) {
     nextStep(-1);
     document.body.append(dialog);
     dialog.showModal();
-    if (!dialog.querySelector('input:not([type=checkbox], [type=radio]), select, textarea'))
+    const field = dialog.querySelector('input:not([type=checkbox], [type=radio]), select, textarea');
+    if (field?.type === 'text')
+      field.setSelectionRange(field.value.length, field.value.length);
+    if (!field)
       (dialog.querySelector('.danger, .irreversible') ? cancel : buttons.at(-1) ?? cancel).focus();
   });
 }
@@ -48,7 +51,7 @@ export function notify(text, {action, isError = false} = {}) {
       keepFocus(before);
   };
   const notice = h('div', {class: isError ? 'notice error' : 'notice', role: isError ? 'alert' : 'status'}, h('span', {}, text),
-    action && h('button', {onclick: () => { close(); action.run(); }}, action.text),
+    action && h('button', {onclick: () => act(() => { close(); return action.run(); })}, action.text),
     h('button', {class: 'quiet', 'aria-label': 'Close', onclick: close}, '×'));
   while (place.children.length >= 4)
     place.firstChild.remove();
@@ -86,7 +89,7 @@ export async function attempt(fn) {
 /** The same for a function that asks a question or changes something (action.js). */
 export async function act(fn) {
   if (actionSignal())
-    return undefined;
+    return openDialog(); // it says why the click does nothing
   nextStep(1);
   try {
     return await attempt(fn);

@@ -119,11 +119,14 @@ export function differencesSince(revision, where, options) {
   const found = new Map();
   let reached = revision;
   return {revision, async read() {
-    reached = await readChanges({...where, from: reached + 1}, change => {
+    const until = await readChanges({...where, from: reached + 1}, change => {
       const {key, isExpired, time} = change;
       const {old, firstTime} = found.get(key) ?? {old: change.previous, firstTime: time};
       found.set(key, {key, old, now: change.isDeleted ? null : change, isExpired, time, firstTime});
     }, options);
+    if (until < revision)
+      throw new Problem(400, `This node has not reached revision ${revision}.`);
+    reached = until;
     return [...found.values()].filter(({old, now}) => (old || now) && !isSame(old, now));
   }};
 }

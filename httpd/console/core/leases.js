@@ -1,6 +1,6 @@
 /* Locks and leases. Their ids have up to 64 bits, which a number of JavaScript cannot represent, so they are texts here. */
 
-import {change, list, send} from './api.js';
+import {change, list, Problem, readLease, send} from './api.js';
 import {keyOf, keyOfText, readable} from './bytes.js';
 import {readableParts} from './scope.js';
 
@@ -48,9 +48,14 @@ export async function locksOfLease(id) {
   return found;
 }
 
-/** Deletes the lease and its keys. If it is that of a lock, the next in the queue gets the lock. This also works for a lock
- * with a name such as '..', which no browser sends as a part of a path. */
-export const revoke = id => change('DELETE', `/leases/${id}`);
+/** Deletes the lease and its keys, and returns false if it has already ended. If it is that of a lock, the next in the queue gets
+ * the lock. This also works for a lock with a name such as '..', which no browser sends as a part of a path. */
+export async function revoke({id, keys_count: confirmed}) {
+  const lease = await readLease(id);
+  if (lease?.keys_count > confirmed) // this cannot be undone
+    throw new Problem(409, 'Nothing was changed, because further keys were attached to the lease in the meantime. Try again to see them.');
+  return Boolean(lease && await change('DELETE', `/leases/${id}`));
+}
 
 /** Returns the lease as it is now. */
 export const renew = async id => parse(await (await change('POST', `/leases/${id}`)).text());

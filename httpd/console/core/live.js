@@ -4,6 +4,7 @@
 import {setDoubt} from './doubts.js';
 
 const DUE_MS = 250; // the pause during a series of events, such as the writes of an import
+const STUCK_MS = 10000; // a call that takes longer may have lost its connection
 
 /** A repeated function returns this if it need not be called again. */
 export const DONE = Symbol('done');
@@ -15,21 +16,26 @@ export const DONE = Symbol('done');
  * @param {EventTarget} [source] */
 export function every(ms, fn, source) {
   let timer = null, isEnded = false, isRunning = false, isDue = false;
+  let since; // when the last call that has succeeded began
+  const doubt = ({message, status}) => isEnded || setDoubt(run, {message, status, since});
   const run = async () => {
     clearTimeout(timer);
     if (isRunning || isEnded || document.hidden)
       return;
     [isRunning, isDue] = [true, false];
+    const begin = Date.now(), stuck = setTimeout(doubt, STUCK_MS, {message: 'A request is taking unusually long.'});
     try {
       if (await fn() === DONE)
         end();
+      since = begin;
       setDoubt(run, null);
     } catch (error) {
-      if (!isEnded && error.name !== 'AbortError')
-        setDoubt(run, error);
+      if (error.name !== 'AbortError')
+        doubt(error);
       if (!('status' in error) && error.name !== 'AbortError')
         console.error(error);
     }
+    clearTimeout(stuck);
     isRunning = false;
     if (!isEnded)
       timer = setTimeout(run, isDue ? DUE_MS : ms);

@@ -1,10 +1,13 @@
 /* Restoring earlier values, after a summary, and with Undo. `differences` are those of core/events.js. */
 
+import {isEqual} from './bytes.js';
 import {ask, notify} from './dialog.js';
 import {h} from './dom.js';
 import {askForLostTtl, isEtcdLock, readFormerLeases} from './expiry.js';
+import {readAll} from './present.js';
 import {describe} from './preview.js';
-import {locksText, reportWritten} from './undo.js';
+import {isAllowed} from './scope.js';
+import {keysText, locksText, reportWritten, withProgressIfMany} from './undo.js';
 import {undoWarning} from './undoable.js';
 import {writeAll} from './write.js';
 
@@ -20,7 +23,10 @@ async function write(differences) {
   if (wanted.length < differences.length)
     notify(locksText(differences.length - wanted.length));
   try {
-    await writeAll(changes, written => done.push(...written));
+    await withProgressIfMany('Restoring', changes.length, progress => writeAll(changes, written => {
+      done.push(...written);
+      progress?.show(`${done.length.toLocaleString()} of ${keysText(changes.length)}`, done.length / changes.length);
+    }));
   } catch (error) {
     if (done.length)
       reportWritten('Restored', done, changes.length, false);
@@ -32,16 +38,31 @@ async function write(differences) {
 const warningOf = differences => undoWarning({keys: differences.length,
   bytes: differences.reduce((sum, {key, now}) => sum + key.length + (now?.bytes?.length ?? 0), 0)});
 
-/** Restores at once, unless that could not be undone. */
-export async function restore(differences) {
-  await (await warningOf(differences) ? askToRestore('Restore', differences) : write(differences));
+/* What a view shows may be a moment old, as right after a restore. So `now` is read again. */
+async function stillDifferent(differences) {
+  const present = await readAll(differences.map(({key}) => key));
+  return differences.map(difference => ({...difference, now: present.get(difference.key) ?? null}))
+    .filter(({old, now}) => old && now ? !isEqual(old.bytes, now.bytes) : old || now);
+}
+
+/** Restores one key at once, unless it has changed since it was shown, or the restore could not be undone. */
+export async function restore(shown) {
+  const differences = await stillDifferent([shown]), isAsShown = differences.length && differences[0].now?.revision === shown.now?.revision;
+  await (isAsShown && !await warningOf(differences) ? write(differences) : askToRestore('Restore', differences));
 }
 
 /** Restores after a summary, which begins with the texts in `notes`, and in which keys can be left out.
  * Returns whether the user has agreed. */
-export async function askToRestore(title, differences, notes = []) {
+export async function askToRestore(title, shown, notes = []) {
+  const allowed = [];
+  for (const difference of shown)
+    if (await isAllowed({write: difference.key}))
+      allowed.push(difference);
+  const differences = await stillDifferent(allowed);
+  if (allowed.length < shown.length)
+    notes = [...notes, `Your token may not change ${keysText(shown.length - allowed.length)} of this restore.`];
   if (!differences.length) {
-    notify('There is nothing to restore.');
+    notify(allowed.length < shown.length ? notes.at(-1) : 'There is nothing to restore.');
     return false;
   }
   const warning = await warningOf(differences), leftOut = new Set();

@@ -6,7 +6,8 @@ import {getJson} from './api.js';
 import {keyOfText, orderOf} from './bytes.js';
 
 /** @typedef {{read: string[], write: string[], cluster: boolean}} Rights */
-/** @typedef {{write: string} | {cluster: true}} Need `write` is a key, the name of a lock, or a prefix of all that is changed. */
+/** @typedef {{write: string} | {writeIn: string} | {cluster: true}} Need `write` is a key, the name of a lock, or a prefix of
+ * which all keys are changed. For `writeIn`, one key with the prefix suffices. */
 
 /** The prefixes in the order of their keys, without those that lie inside another.
  * @param {string[]} prefixes */
@@ -24,11 +25,17 @@ let known = null; // the rights of a token never change
 
 access.addEventListener('change', () => { known = null; });
 
-/** All rights if the node does not tell, as for an etcd user. */
+/** The prefixes of the keys that are in both lists.
+ * @param {string[]} some
+ * @param {string[]} others */
+const common = (some, others) =>
+  some.flatMap(one => others.flatMap(other => one.startsWith(other) ? [one] : other.startsWith(one) ? [other] : []));
+
+/** All rights if the node does not tell, as for an etcd user. The page changes only keys that it can also read. */
 function readRights() {
   if (!known) {
     known = getJson('/whoami').then(({read = [''], write = [''], cluster = true}) =>
-      ({read: outermost(read.map(keyOfText)), write: write.map(keyOfText), cluster}));
+      ({read: outermost(read.map(keyOfText)), write: common(read.map(keyOfText), write.map(keyOfText)), cluster}));
     known.catch(() => { known = null; });
   }
   return known;
@@ -39,21 +46,16 @@ export const readablePrefixes = async () => (await readRights()).read;
 /** @param {Need} need */
 export async function isAllowed(need) {
   const {write, cluster} = await readRights();
-  return 'write' in need ? write.some(prefix => need.write.startsWith(prefix)) : cluster;
-}
-
-/** Whether the token may change any key with this prefix.
- * @param {string} folder */
-export async function mayWriteIn(folder) {
-  return (await readRights()).write.some(prefix => folder.startsWith(prefix) || prefix.startsWith(folder));
+  return 'write' in need ? write.some(prefix => need.write.startsWith(prefix))
+    : 'writeIn' in need ? common(write, [need.writeIn]).length > 0 : cluster;
 }
 
 /** Returns the element, which disappears if the token lacks the right. While the rights cannot be read, the frame shows why, and
  * the element stays.
- * @param {Need | {writeIn: string}} need
+ * @param {Need} need
  * @param {HTMLElement} element */
 export function ifAllowed(need, element) {
-  ('writeIn' in need ? mayWriteIn(need.writeIn) : isAllowed(need)).then(yes => element.classList.toggle('forbidden', !yes), () => {});
+  isAllowed(need).then(yes => element.classList.toggle('forbidden', !yes), () => {});
   return element;
 }
 

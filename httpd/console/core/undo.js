@@ -1,8 +1,9 @@
 /* Each change can be undone, as long as nobody else has changed the same key since. */
 
+import {access} from './access.js';
 import {lines, list} from './api.js';
 import {bytesOf, keyOf} from './bytes.js';
-import {act, notify, withProgress} from './dialog.js';
+import {notify, withProgress} from './dialog.js';
 import {askForLostTtl, leaseOf} from './expiry.js';
 import {writeAll} from './write.js';
 
@@ -14,42 +15,41 @@ export const keysText = count => count === 1 ? '1 key' : `${count.toLocaleString
 /** @param {number} count of the keys that were not written because of a conflict */
 const skippedText = count => `Skipped ${keysText(count)} that another client changed in the meantime.`;
 
+/** Like withProgress, but the function gets no argument if it writes few keys. */
+export const withProgressIfMany = (title, count, run) => count > QUICK ? withProgress(title, run) : run();
+
 export const locksText = count => `Skipped ${keysText(count)} of etcd’s locks and elections.`;
 
-/* Runs undo(write), where write(changes) is writeAll with a count. Returns the text for the user. */
-async function undoAll(total, undo) {
-  let restored = 0, tried = 0;
-  const run = async progress => {
-    const show = () => progress?.show(`${restored.toLocaleString()} of ${keysText(total)}`, restored / total);
+/* Runs undo(write), where write(changes) is writeAll with a count. It leaves out the keys in `undone`, and adds the others. */
+async function undoAll(total, undo, undone) {
+  let skipped = 0;
+  const run = progress => undo(async changes => {
+    const show = () => progress?.show(`${undone.size.toLocaleString()} of ${keysText(total)}`, undone.size / total);
+    const open = changes.filter(({key}) => !undone.has(key));
     show();
-    await undo(async changes => {
-      const done = await writeAll(changes, written => {
-        restored += written.length;
-        show();
-        progress?.signal.throwIfAborted();
-      });
-      tried += changes.length;
-      return done;
-    });
-  };
-  try {
-    await (total > QUICK ? withProgress('Undoing', run) : run(null));
-  } catch (error) {
-    if (error.name === 'AbortError')
-      return `Stopped. Undone: ${restored.toLocaleString()} of ${keysText(total)}.`;
-    if (restored)
-      notify(`Undone before the error: ${restored.toLocaleString()} of ${keysText(total)}.`);
-    throw error;
-  }
-  return [
-    `Undone: ${keysText(restored)}.`,
-    tried > restored && skippedText(tried - restored),
-  ].filter(Boolean).join(' ');
+    skipped += open.length - (await writeAll(open, written => {
+      written.forEach(({key}) => undone.add(key));
+      show();
+    })).length;
+    return changes.filter(({key}) => undone.has(key));
+  });
+  await withProgressIfMany('Undoing', total, run);
+  notify(`Undone: ${keysText(undone.size)}.${skipped ? ` ${skippedText(skipped)}` : ''}`);
 }
 
-/** Shows the text with the button Undo, which calls both functions: count() says how many keys undo(write) will write. */
-function offer(text, count, undo) {
-  notify(text, {action: {text: 'Undo', run: () => act(async () => notify(await undoAll(await count(), undo)))}});
+/** Shows the text with the button Undo, which calls both functions: count() says how many keys undo(write) will write.
+ * If that is stopped or fails, the button is offered again. */
+function offer(text, count, undo, undone = new Set()) {
+  const run = async () => {
+    try {
+      await undoAll(await count(), undo, undone);
+    } catch (error) {
+      offer(text, count, undo, undone);
+      throw error;
+    }
+  };
+  notify(undone.size ? `${text} Undone so far: ${keysText(undone.size)}.` : text,
+    access.refusal ? {isError: true} : {action: {text: 'Undo', run}});
 }
 
 /** For changes that writeAll has returned: {key, bytes, written}, with `before`, the former value {bytes} or null.
@@ -67,7 +67,7 @@ export function offerUndo(text, done, onUndone = () => {}) {
 /** Says how many of `count` changes writeAll has made. If it has ended normally, the others had a conflict. */
 export function reportWritten(verb, done, count, isComplete) {
   const text = isComplete ? `${verb}: ${keysText(done.length)}.${count > done.length ? ` ${skippedText(count - done.length)}` : ''}`
-    : `${verb}: ${done.length.toLocaleString()} of ${keysText(count)}.`;
+    : `${verb}: only ${done.length.toLocaleString()} of ${keysText(count)}.`;
   if (done.length)
     offerUndo(text, done);
   else

@@ -73,6 +73,8 @@ export function openContents(place, prefix, at) {
     const page = starts, {items, more} = await new Folder(prefix, at).read({after: page[page.length - 1], limit: PAGE});
     if (page !== starts)
       return;
+    if (!items.length && page.length) // the keys of this page were deleted
+      return turnTo(page.slice(0, -1));
     const known = new Map(rows.map(row => [row.key, row]));
     rows = items.map((/** @type {Item} */ item) => {
       const row = known.get(item.key);

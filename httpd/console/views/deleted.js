@@ -2,17 +2,19 @@
  * know when it existed. */
 
 import {addressOf} from '../core/address.js';
+import {writes} from '../core/api.js';
 import {keyOf, keyOfText, readable} from '../core/bytes.js';
 import {act, showProblem} from '../core/dialog.js';
 import {fill, h, headOf, keepFocus} from '../core/dom.js';
 import {readBackwards, readChanges} from '../core/events.js';
 import {commonFolder} from '../core/folder.js';
-import {follow} from '../core/follow.js';
+import {DONE, every} from '../core/live.js';
 import {listAll} from '../core/present.js';
 import {askToRestore} from '../core/restore.js';
 import {ifAllowed} from '../core/scope.js';
 import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
+import {setText} from './rows.js';
 
 const PAGE = 30, NAMED_MAX = 10;
 const ADDED_MAX = 100000; // keys that are deleted while the list is shown; then it begins again, to free memory
@@ -81,107 +83,98 @@ async function restoreGroup(group) {
 
 /* ---- the list ---- */
 
-function rowOf(group, onRestored) {
+function rowOf(group) {
   const {keys, folder, first, time} = group, [key] = keys;
-  const restoreIt = async () => await act(() => restoreGroup(group)) && onRestored();
-  const button = h('button', {class: 'primary', onclick: restoreIt}, 'Restore');
-  const state = h('td', {}, ifAllowed(keys.size === 1 ? {write: key} : {writeIn: folder}, button));
-  missingKeys(group).then(missing => missing.size || fill(state, h('span', {class: 'faint'}, 'exists again')), error => {
-    group.row = null; // the next drawing tries again
-    if (error.name !== 'AbortError')
-      state.append(h('p', {class: 'problem'}, error.message));
-  });
+  const button = h('button', {class: 'primary', onclick: () => act(() => restoreGroup(group))}, 'Restore');
+  group.isChecked = false;
   return h('tr', {},
     h('td', {}, h('a', {href: addressOf('keys', keys.size === 1 ? key : folder, {at: first - 1}),
                         title: 'Show the state before the deletion'}, nameOf(group))),
-    h('td', {}, keysText(keys.size)),
-    h('td', {title: time ? timeText(time) : ''}, time ? ago(time) : 'unknown'), state);
+    h('td', {}, keysText(keys.size)), h('td', {title: time ? timeText(time) : ''}),
+    h('td', {}, ifAllowed(keys.size === 1 ? {write: key} : {writeIn: folder}, button), h('span', {class: 'faint', hidden: true}, 'exists again')));
 }
 
 export function openDeleted(place, {key: prefix}) {
-  const table = h('tbody'), state = h('p', {class: 'hint', role: 'status'});
-  const filter = h('input', {type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name'});
-  const more = h('button', {hidden: true}, 'Show more');
-  const query = {prefix, event: 'delete', keys_only: true, previous: false};
-  let stop, parts, groups, shown, isSearching = false;
-  let started, newest, added; // the first search; the last revision that the groups cover; keys that were added since
+  const table = h('tbody'), state = h('p', {class: 'hint', role: 'status'}), wanted = new EventTarget(), stop = new AbortController();
+  const filter = h('input', {type: 'search', placeholder: 'Filter by name', 'aria-label': 'Filter by name', oninput: update});
+  const more = h('button', {hidden: true, onclick() {
+    length += PAGE;
+    update();
+  }}, 'Show more');
+  const query = {prefix, event: 'delete', keys_only: true, previous: false}, options = {signal: stop.signal};
+  let groups = [], shown = [], length = PAGE, parts = null, isComplete = false;
+  let newest = 0, added = 0; // the last revision that the groups cover; keys that were added since the first search
 
-  function matching() {
+  function show() {
     const text = keyOfText(filter.value.trim());
-    return groups.filter(({keys}) => !text || [...keys].some(key => key.includes(text)));
+    const matching = groups.filter(({keys}) => !text || [...keys].some(key => key.includes(text)));
+    shown = matching.slice(0, length);
+    const rows = shown.map(group => group.row ??= rowOf(group));
+    if (rows.length !== table.rows.length || rows.some((row, index) => row !== table.rows[index]))
+      fill(table, rows);
+    shown.forEach(({row, time}) => setText(row.cells[2], time ? ago(time) : 'unknown'));
+    more.hidden = matching.length <= length;
+    setText(state, !more.hidden ? '' : !isComplete ? 'Searching the history …'
+      : shown.length ? '' : 'This node’s history contains no matching deletions.');
   }
 
-  const onRestored = () => {
-    restart();
-    keepFocus(filter);
-  };
+  function update() {
+    show();
+    wanted.dispatchEvent(new Event('change'));
+  }
 
-  const show = () => fill(table, matching().slice(0, shown).map(group => group.row ??= rowOf(group, onRestored)));
+  async function addLatest() {
+    const changes = [], latest = [];
+    newest = await readChanges({...query, from: newest + 1}, change => changes.push(change), options);
+    addAll(latest, changes);
+    added += changes.length;
+    groups = latest.concat(groups);
+  }
 
   /* Reads further back until there are enough. */
   async function search() {
-    let isComplete = false;
-    isSearching = true;
-    more.hidden = true;
-    show();
-    fill(state, 'Searching the history …');
-    while (!isComplete && matching().length <= shown) {
+    for (show(); !isComplete && more.hidden; show()) {
       const {value, done} = await parts.next();
       newest ||= value?.until;
       addAll(groups, value?.changes ?? []);
       isComplete = done;
-      show();
     }
-    isSearching = false;
-    more.hidden = isComplete && matching().length <= shown;
-    fill(state, isComplete && !matching().length && 'This node’s history contains no matching deletions.');
   }
 
-  const begin = () => search().catch(error => {
-    if (error.name === 'AbortError')
-      return;
-    isSearching = false;
-    showProblem(state, error);
-  });
-
-  function restart() {
-    stop?.abort();
-    stop = new AbortController();
-    parts = readBackwards(query, {signal: stop.signal});
-    [groups, shown, isSearching, newest, added] = [[], PAGE, false, 0, 0];
-    started = begin();
+  async function check(group) {
+    const [button, exists] = group.row.cells[3].children, hadFocus = button === document.activeElement;
+    group.isChecked = true;
+    button.hidden = !(await missingKeys(group)).size;
+    exists.hidden = !button.hidden;
+    if (hadFocus)
+      keepFocus(filter);
   }
 
-  async function addLatest() {
-    await started;
-    const {signal} = stop, changes = [], latest = [];
-    if (!newest)
-      return;
+  async function poll() {
     try {
-      newest = await readChanges({...query, from: newest + 1}, change => changes.push(change), {signal});
+      if (parts && added <= ADDED_MAX)
+        await addLatest();
+      else
+        [parts, groups, isComplete, newest, added] = [readBackwards(query, options), [], false, 0, 0];
+      await search();
+      for (const group of shown.filter(({isChecked}) => !isChecked))
+        await check(group);
     } catch (error) {
-      if (signal.aborted)
-        return;
-      if (error.status !== 410)
+      parts = null; // the next call begins again
+      if (error.status !== 403)
         throw error;
-      added = Infinity;
-    }
-    addAll(latest, changes);
-    added += changes.length;
-    if (added > ADDED_MAX) {
-      restart();
-    } else if (latest.length) {
-      groups = latest.concat(groups);
-      await (isSearching ? show() : begin());
+      showProblem(state, error);
+      return DONE;
     }
   }
 
-  filter.addEventListener('input', () => isSearching ? show() : begin());
-  more.addEventListener('click', () => { shown += PAGE; begin(); });
+  writes.addEventListener('change', () => {
+    groups.forEach(group => { group.isChecked = false; });
+    update();
+  }, options);
   fill(place, h('h1', {}, 'Deleted keys'), h('div', {class: 'bar'}, filter), h('table', {class: 'deletions'},
     headOf(['Folder or key', 'Keys', 'Deleted']), table), more, state);
-  restart();
-  const end = follow({prefix, event: 'delete'}, addLatest);
+  const end = every(1000, poll, wanted);
   return {
     close() {
       end();

@@ -2,7 +2,7 @@
 
 import {change, writes} from '../core/api.js';
 import {endAfter, readable} from '../core/bytes.js';
-import {act, ask, withProgress} from '../core/dialog.js';
+import {act, ask, notify, showProblem, withProgress} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {countKeys, countReadable} from '../core/folder.js';
 import {follow} from '../core/follow.js';
@@ -40,20 +40,23 @@ async function deleteFolder(prefix, onDeleted) {
 /* After an error or Stop, what was deleted until then is reported, too, and can be undone. */
 async function deleteAndReport(prefix) {
   const ranges = [];
-  let count = 0;
+  let count = 0, isComplete = false;
   try {
     await withProgress(`Deleting ${readable(prefix)}`, ({show}) => deleteFolder(prefix, (range, deleted) => {
       ranges.push(range);
       show(keysText(count += deleted));
     }));
+    isComplete = true;
   } finally {
     if (ranges.length)
-      offerUndoOfRanges(`Deleted ${keysText(count)} in ${readable(prefix)}.`, ranges);
+      offerUndoOfRanges(`Deleted ${keysText(count)} in ${readable(prefix)}${isComplete ? '' : ', but not the whole folder'}.`, ranges);
   }
 }
 
 async function askToDelete(prefix) {
   const {count} = await countKeys(prefix), name = readable(prefix);
+  if (!count)
+    return notify(`There are no keys in ${name}.`);
   const input = h('input', {id: 'folder-name', autocomplete: 'off', spellcheck: 'false'});
   const answer = ask(`Delete ${keysText(count)}?`, [
     h('p', {}, 'All keys that start with ', h('strong', {class: 'mono'}, name), ' will be deleted.'),
@@ -81,7 +84,7 @@ export function openFolder(place, {key, options}) {
   const button = (text, run, kind) => h('button', {type: 'button', class: kind, onclick: () => act(run)}, text);
   const erase = async () => await askToDelete(key) && deleteAndReport(key);
   const copy = isMove => askToCopy(key, {isFolder: true, isMove});
-  place.append(h('div', {class: 'bar summary-bar'}, state, button('Export', () => exportFolder(key, options)),
+  const bar = place.appendChild(h('div', {class: 'bar summary-bar'}, state, button('Export', () => exportFolder(key, options)),
     !options.at && ifAllowed({writeIn: key}, button('Import …', () => importFolder(key))),
     key && !options.at && [ifAllowed({writeIn: ''}, button('Copy …', () => copy(false))),
       [button('Rename …', () => copy(true)), button('Delete this folder', erase, 'danger')].map(each => ifAllowed({write: key}, each))]));
@@ -91,7 +94,7 @@ export function openFolder(place, {key, options}) {
     .then(() => contents.measure(count)).catch(error => {
       if (![400, 403, 410].includes(error.status))
         throw error;
-      fill(state); // views/tree.js says it
+      showProblem(bar, error);
     });
   abort.signal.addEventListener('abort', options.at ? every(1000, () => refresh().then(() => DONE)) : follow({prefix: key}, refresh));
   return {close: () => abort.abort()};

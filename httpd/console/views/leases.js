@@ -8,6 +8,7 @@ import {fill, h} from '../core/dom.js';
 import {keysOfLease, listLeases, locksOfLease, renew, revoke} from '../core/leases.js';
 import {PAGE, paged} from '../core/pages.js';
 import {ifAllowed} from '../core/scope.js';
+import {timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
 import {action, cell, countDown, keepShowing, makePageLinks, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
 
@@ -18,9 +19,9 @@ const lossOf = ({name, client, isOwner}) => h('p', {}, h('strong', {}, client ||
   isOwner ? ' loses the lock ' : ' loses its place in the queue of the lock ', h('strong', {}, readable(name)), '.');
 
 async function askToRevoke(id) {
-  const lease = await readLease(id);
+  const lease = await readLease(id), ended = `Lease ${id} has already expired or been revoked.`;
   if (!lease) {
-    notify(`Lease ${id} has already expired or been revoked.`);
+    notify(ended);
     return;
   }
   const {keys_count: count} = lease;
@@ -31,14 +32,13 @@ async function askToRevoke(id) {
   ], [{value: 'revoke', text: count ? `Revoke and delete ${keysText(count)}` : 'Revoke', kind: 'danger'}]);
   if (!answer)
     return;
-  await revoke(id);
-  notify(`Revoked lease ${id}.`);
+  notify(await revoke(lease) ? `Revoked lease ${id}.` : ended);
 }
 
 function makeRow(lease) {
   const {id, keys_count: count} = lease, keys = h('div');
-  const details = h('details', {ontoggle: () => details.open && attempt(async () => fill(keys, await listOfKeys(lease)))},
-    h('summary', {}, keysText(count)), keys);
+  const showKeys = async () => fill(keys, await listOfKeys(lease), h('p', {class: 'hint'}, `Listed at ${timeText(Date.now())}.`));
+  const details = h('details', {ontoggle: () => details.open && attempt(showKeys)}, h('summary', {}, keysText(count)), keys);
   return h('tr', {}, h('th', {scope: 'row', class: 'mono'}, id),
     cell('Keys', count ? details : h('span', {class: 'faint'}, 'none')), cell('Time left', timeLeft()),
     h('td', {}, ifAllowed({writeIn: ''},

@@ -31,7 +31,7 @@ async function askToRelease({name, owner, queue}) {
   ], [{value: 'release', text: 'Release', kind: 'danger'}]);
   if (!answer)
     return;
-  await revoke(owner.lease);
+  await revoke(lease);
   notify(`${clientText(owner)} no longer holds the lock ${title}.`);
 }
 
@@ -74,7 +74,9 @@ function searcher() {
 }
 
 function stateText({items, isPartial}, text) {
-  return items.length ? '' : !text ? 'No client holds a lock.'
+  if (items.length)
+    return text && isPartial ? 'These are the locks whose name starts with this text.' : '';
+  return !text ? 'No client holds a lock.'
     : `No client holds a lock whose name ${isPartial ? 'starts with' : 'contains'} this text.`;
 }
 

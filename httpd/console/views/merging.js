@@ -21,7 +21,7 @@ export async function askToMerge(key, base, mine, theirs) {
   const texts = [base.bytes, mine, theirs.bytes].map(textOfBytes);
   const merged = theirs.revision && !texts.includes(null) ? mergeTexts(...texts) : null;
   const fields = merged?.conflicts.map(conflictOf) ?? [];
-  const answer = await ask(`Another client has ${theirs.revision ? 'changed' : 'deleted'} ${readable(key)}`, [
+  const answer = await ask(`${readable(key)} was ${theirs.revision ? 'changed' : 'deleted'} while you were editing it`, [
     h('h3', {}, 'Their change'), showDifference(base.revision ? base.bytes : null, theirs.revision ? theirs.bytes : null),
     h('h3', {}, 'Your change'), showDifference(base.revision ? base.bytes : null, mine),
     fields,

@@ -1,19 +1,20 @@
 /* Above the tree: the moment that is shown, now or an earlier one. It is the option `at` of the address. */
 
 import {addressOf, go} from '../core/address.js';
-import {getJson} from '../core/api.js';
+import {getJson, Problem} from '../core/api.js';
 import {showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {firstChange} from '../core/events.js';
+import {DONE, every} from '../core/live.js';
 import {ago, atOf, localText, timeText} from '../core/time.js';
 
 const choices = [['10 minutes ago', 600e3], ['1 hour ago', 3600e3], ['Yesterday', 86400e3]];
 const STEPS = 1000; // of the slider
 
-/* The time of the first change from this revision on; now if there is none; null if the token may not read it. */
+/* The time of the first change from this revision on. It is null if there is none, or if the token may not read it. */
 async function timeOf(revision) {
   try {
-    return (await firstChange(revision))?.time ?? new Date();
+    return (await firstChange(revision))?.time ?? null;
   } catch (error) {
     if (error.status === 403)
       return null;
@@ -32,7 +33,7 @@ const timeOfStep = (begin, step) => new Date(Date.now() - (Date.now() - begin) *
 const stepOfTime = (begin, time) => Math.round(STEPS * (1 - Math.cbrt((Date.now() - time) / (Date.now() - begin))));
 
 export function openMoment(place, address) {
-  let current = address, begin = null;
+  let current = address, begin = null, stop = () => {};
   let typed = null; // the moment that the field has chosen; setting the field would discard a half-typed number
   const choose = at => go('keys', current.key, {...current.options, show: null, at});
 
@@ -74,7 +75,7 @@ export function openMoment(place, address) {
   async function showPast(at) {
     const isRevision = /^\d+$/.test(at), time = isRevision ? await timeOf(Number(at)) : new Date(at);
     if (isNaN(time))
-      throw new Error('The URL contains an invalid time.');
+      throw new Problem(400, 'The URL contains an invalid time.');
     if (at === current.options.at && at !== typed) {
       field.value = time ? localText(time) : '';
       typed = null;
@@ -98,10 +99,15 @@ export function openMoment(place, address) {
     now.setAttribute('aria-pressed', String(!at && !shown));
     deleted.toggleAttribute('aria-current', shown === 'deleted');
     past.hidden = !at;
+    stop();
     if (at)
-      showPast(at).catch(error => showProblem(title, error));
+      stop = every(1000, () => showPast(at).catch(error => {
+        if (![400, 410].includes(error.status))
+          throw error;
+        showProblem(title, error);
+      }).then(() => DONE));
   }
 
   show(address);
-  return {show, close() {}};
+  return {show, close: () => stop()};
 }

@@ -13,21 +13,17 @@ import {askToRestore, restore} from '../core/restore.js';
 import {ifAllowed} from '../core/scope.js';
 import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
+import {setText} from './rows.js';
 
 const kindOf = ({old, now}) => !now ? 'deleted' : old ? 'changed' : 'created';
 const signs = {deleted: '−', changed: '~', created: '+'};
 
-function showKey(place, [difference]) {
-  if (!difference) {
-    fill(place, h('p', {}, 'This key has not changed since then.'));
-    return;
-  }
-  const {key, old, now, time} = difference;
-  const text = `This key was ${kindOf(difference)} ${time ? ago(time) : 'since then'}.`;
-  const restoreIt = () => act(() => restore([difference]));
-  fill(place, h('div', {class: 'bar'}, h('strong', {}, text),
-    ifAllowed({write: key}, h('button', {class: 'primary', onclick: restoreIt}, old ? 'Restore this value' : 'Delete this key'))),
-  h('details', {open: true}, h('summary', {}, 'What has changed since then'), showDifference(old?.bytes, now?.bytes)));
+function describeKey([difference]) {
+  if (!difference)
+    return {text: 'This key has not changed since then.'};
+  const {old, now, time} = difference;
+  return {text: `This key was ${kindOf(difference)} ${time ? ago(time) : 'since then'}.`, verb: old ? 'Restore this value' : 'Delete this key',
+          content: showDifference(old?.bytes, now?.bytes), run: () => restore(difference)};
 }
 
 /* Expired keys stay deleted, because the program that renewed them has ended. */
@@ -47,43 +43,50 @@ function momentText(at, revision, [{firstTime}]) {
     (time?.getTime() ? `, as they were ${isRevision ? 'until' : 'at'} ${timeText(time)} (${ago(time)}).` : '.');
 }
 
-function showFolder(place, prefix, differences, at, revision) {
+function describeFolder(prefix, differences, {at, revision, length}) {
   const name = prefix ? readable(prefix) : 'all keys';
   const countOf = kind => differences.filter(difference => kindOf(difference) === kind).length;
   const counts = Object.keys(signs).filter(countOf).map(kind => `${keysText(countOf(kind))} ${kind}`).join(', ');
-  if (!differences.length) {
-    fill(place, h('p', {}, `No keys ${prefix ? `in ${name} ` : ''}have changed since then.`));
-    return;
-  }
-  const restoreAll = () => act(() => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
-    [momentText(at, revision, differences), 'To export the current values first, cancel and choose “Back to now”.']));
-  const restoreButton = h('button', {class: 'primary', onclick: restoreAll}, prefix ? 'Restore this folder' : 'Restore all keys');
-  fill(place, h('div', {class: 'bar'}, h('strong', {}, `Since then: ${counts}.`), ifAllowed({writeIn: prefix}, restoreButton)),
-    paged(h('ul', {class: 'plain'}), differences, difference => lineOf(difference, at), place.querySelector('ul')?.children.length));
+  if (!differences.length)
+    return {text: `No keys ${prefix ? `in ${name} ` : ''}have changed since then.`};
+  return {
+    text: `Since then: ${counts}.`, verb: prefix ? 'Restore this folder' : 'Restore all keys',
+    content: paged(h('ul', {class: 'plain'}), differences, difference => lineOf(difference, at), length),
+    run: () => askToRestore(`Restore ${name}`, differences.filter(isRestorable),
+      [momentText(at, revision, differences), 'To export the current values first, cancel and choose “Back to now”.']),
+  };
 }
 
 export function openPast(place, address) {
   const {key, isFolder} = chosenBy(address), {at} = address.options;
   const stop = new AbortController(), where = isFolder ? {prefix: key} : {key};
-  let since; // only the changes after the last call are read
-  const show = async () => {
+  const text = h('strong', {}, 'Comparing with the current state …'), content = h('div');
+  const button = h('button', {class: 'primary', hidden: true, onclick: () => act(shown.run)}); // it stays, with its focus
+  const details = h('details', {open: true, hidden: true}, h('summary', {}, 'What has changed since then'), content);
+  let since, shown;
+
+  async function show() {
     since ??= differencesSince(await revisionAt(at, key), where, {signal: stop.signal});
-    const differences = await since.read(), hadFocus = place.contains(document.activeElement);
-    if (isFolder)
-      showFolder(place, key, differences, at, since.revision);
-    else
-      showKey(place, differences);
-    if (hadFocus)
-      keepFocus(place.querySelector('button') ?? document.getElementById('view'));
-  };
-  fill(place, h('p', {class: 'faint'}, 'Comparing with the current state …'));
+    const differences = await since.read(), length = content.querySelector('ul')?.children.length;
+    const focused = content.contains(document.activeElement) && document.activeElement;
+    shown = isFolder ? describeFolder(key, differences, {at, revision: since.revision, length}) : describeKey(differences);
+    fill(text, shown.text);
+    setText(button, shown.verb ?? '');
+    fill(content, shown.content);
+    button.hidden = details.hidden = !shown.verb;
+    if (focused)
+      keepFocus([...content.querySelectorAll('a, button')].find(each => each.href === focused.href) ?? details.firstChild);
+  }
+
+  place.append(h('div', {class: 'bar'}, text, ifAllowed(isFolder ? {writeIn: key} : {write: key}, button)), details);
   const end = follow(where, () => show().catch(error => {
     if (![400, 403, 410].includes(error.status))
       throw error;
+    button.hidden = details.hidden = true;
     if (error.status === 410)
-      fill(place); // views/moment.js says it
+      fill(text); // views/moment.js says it
     else
-      showProblem(place, error);
+      showProblem(text, error);
   }));
   return {
     close() {

@@ -69,5 +69,6 @@ export async function askForPlace(folder, keys, fileName) {
   toInput.form.addEventListener('input', update);
   update();
   toInput.focus();
+  toInput.setSelectionRange(toInput.value.length, toInput.value.length);
   return await answer ? placed : null;
 }

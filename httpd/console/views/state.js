@@ -33,10 +33,11 @@ export function openState(header, banner) {
     const doubt = access.refusal ? undefined : mainDoubt();
     const [mark, text] = access.refusal ? ['bad', access.refusal] : doubt?.status === 0 ? ['bad', 'This node is not responding']
       : cluster ? describe(cluster) : ['bad', doubt ? 'This node reports an error' : ''];
-    const warning = doubt ? `This page may be out of date${confirmed ? `: it was last current at ${timeText(confirmed)}` : ''}. ` : '';
+    const since = doubt && Math.min(confirmed, doubt.since), reason = doubt ? `Reason: ${doubt.message}` : '';
+    const warning = doubt ? `This page may be out of date${since ? `: it was last current at ${timeText(since)}` : ''}. ` : '';
     fill(link, text && markOf(mark), text);
-    if (banner.textContent !== warning + (doubt?.message ?? '')) // a screen reader says it
-      fill(banner, doubt && [h('strong', {}, warning), doubt.message]);
+    if (banner.textContent !== warning + reason) // a screen reader says it
+      fill(banner, h('strong', {}, warning), reason);
     banner.hidden = !doubt;
     document.body.classList.toggle('outdated', Boolean(doubt));
   }

@@ -112,13 +112,12 @@ async function withoutDone(changes, done) {
 
 async function writeUntilDone(changes) {
   const done = [];
-  const write = isFirst => withProgress('Importing', async ({signal, show}) => {
+  const write = isFirst => withProgress('Importing', async ({show}) => {
     if (isFirst)
       await checkSizes(changes);
     await writeAll(isFirst ? changes : await withoutDone(changes, done), written => {
       done.push(...written);
       show(`${done.length.toLocaleString()} of ${keysText(changes.length)}`, done.length / changes.length);
-      signal.throwIfAborted();
     });
   });
   for (let isFirst = true; ; isFirst = false) {
@@ -128,7 +127,7 @@ async function writeUntilDone(changes) {
     } catch (error) {
       if (!done.length && error.status >= 400 && error.status < 500) // the node would refuse it again
         throw error;
-      if (!await askToContinue(error, done))
+      if (error.status === 401 || !await askToContinue(error, done))
         return reportWritten('Imported', done, changes.length, false);
     }
   }

@@ -11,6 +11,7 @@ import {follow} from '../core/follow.js';
 import {DONE, every} from '../core/live.js';
 import {ifAllowed} from '../core/scope.js';
 import {showName} from './name.js';
+import {keyOfName} from './placing.js';
 import {makeSearch} from './search.js';
 
 const TOGETHER = 2; // requests for folders, and as many for counts: the other connections stay free for the user
@@ -25,8 +26,9 @@ async function createKey(folder) {
   const answer = await ask('New key', [h('label', {for: 'new-key'}, 'Name'), name,
     h('p', {class: 'hint'}, 'Use slashes to group keys into folders, for example app/color.')],
   [{value: 'create', text: 'Continue', kind: 'primary'}]);
-  if (answer && name.value)
-    go('keys', keyOfText(name.value), {key: name.value.endsWith('/')});
+  const key = answer && keyOfName(name.value, folder, false);
+  if (key)
+    go('keys', key, {key: key.endsWith('/')});
 }
 
 /** Empties the set. Items that are added meanwhile are taken, too. */

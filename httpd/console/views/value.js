@@ -241,7 +241,7 @@ export function openValue(place, {key, options}) {
       return;
     }
     if (isChanged()) {
-      const text = `Another client has ${revision ? 'changed' : 'deleted'} this key.`;
+      const text = `This key was ${revision ? 'changed' : 'deleted'} while you were editing it.`;
       if (!news.textContent.startsWith(text)) // a new button would lose the focus, or a click
         fill(news, h('p', {class: 'notice'}, h('span', {}, text), button('Compare', meet)));
       return;

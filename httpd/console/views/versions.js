@@ -35,7 +35,7 @@ export function openVersions(place, key) {
   function rowOf(version, index) {
     const {time, revision, deleted, bytes} = version;
     const current = found[0];
-    const restoreIt = () => act(() => restore([{key, old: {revision, bytes}, now: current.deleted ? null : current}]));
+    const restoreIt = () => act(() => restore({key, old: {revision, bytes}, now: current.deleted ? null : current}));
     return h('tr', {}, radio('old', 'From', index, index === old, chosen => { old = chosen; }),
       radio('now', 'To', index, index === now, chosen => { now = chosen; }),
       h('td', {}, revision),
@@ -49,14 +49,14 @@ export function openVersions(place, key) {
   function show(next) {
     const pair = [old, now].map(index => next.findIndex(({revision}) => revision === found[index]?.revision));
     const isKept = (old !== 1 || now !== 0) && pair.every(index => index >= 0);
-    const focused = table.contains(document.activeElement) && document.activeElement;
+    const focused = [table, more].some(part => part.contains(document.activeElement)) && document.activeElement;
     [old, now] = isKept ? pair : [1, 0];
     found = next;
     const length = Math.max(table.rows.length, old + 1, now + 1);
     fill(more, paged(fill(table), found, rowOf, length)[1]);
     compare();
     if (focused && found.length)
-      keepFocus(table.querySelector(`[name=${focused.name || 'now'}]:checked`) ?? table.querySelector('input'));
+      keepFocus(focused.matches('.show-more') ? more.firstChild : table.querySelector(`[name=${focused.name || 'now'}]:checked`) ?? table.querySelector('input'));
   }
 
   async function refresh() {

@@ -12,6 +12,7 @@
     [413, /^\.\/(txn|kv\?(prefix|start)=)/], // it must be done in smaller steps
     [403, /^\.\/(leases\/|locks$)/], // the token may know only the id of the lease, or only some locks
     [403, /^\.\/kv\?start=/], // the token may not read what lies between two keys
+    [403, /^\.\/watch\?.*&prefix=&keys_only/], // or all keys, so a revision is shown without its time
   ];
   const unexplained = window.unexplained = [];
 

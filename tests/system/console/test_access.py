@@ -91,6 +91,14 @@ class AccessTest(EveryViewTest):
         self.delete("elsewhere")
         self.browser.wait(lambda: "elsewhere" not in self.page_text(), "the token disappears")
 
+    def test_restore_leaves_out_the_keys_that_the_token_may_not_change(self):
+        self.node.ask("PUT", "/kv/vault/open/new", "", token=self.admin)
+        self.open_with(self.create("partial", read=["vault/"], write=["vault/open/"]), f"#/keys/vault/?at={self.at}")
+        self.browser.click("button", "Restore this folder")
+        self.browser.find("dialog", "Your token may not change 1 key")
+        self.browser.click("dialog .primary")
+        self.browser.find(".notice", "Restored: 1 key.")
+
     def test_read_only_token_is_offered_no_changes(self):
         token = self.create("reader", read=[""])
         views = VIEWS | {"#/leases": (".owners", " of 1 h"), "#/tokens": (".problem", "permission")}

@@ -23,11 +23,24 @@ SPY = """{
   const real = fetch;
   window.changes = [];
   window.fetch = (target, options) => {
-    if (options.method !== 'GET' && options.method !== 'HEAD')
+    if (!['GET', 'HEAD'].includes(options.method) && !String(options.body).startsWith('{"then":[{"get"'))
       changes.push(`${options.method} ${target}`);
     return real(target, options);
   };
 }"""
+
+# The response to the next change arrives only after release().
+HOLD_NEXT_CHANGE = """
+const real = fetch;
+window.release = null;
+window.fetch = async (target, options) => {
+  const response = await real(target, options);
+  if (options.headers['Idempotency-Key']) {
+    window.fetch = real;
+    await new Promise(resolve => { window.release = resolve; });
+  }
+  return response;
+};"""
 
 
 class ActionTest(EditorTest):
@@ -101,6 +114,7 @@ class ClickTest(ActionTest):
         with frozen(*self.node.pids()):
             button.click()
             self.browser.click("dialog.progress button", "Cancel")
+            self.browser.click("dialog.progress button", "Stop waiting")
             self.browser.find(".notice.error", "may still take effect")
         self.assertEqual(len(self.changes()), 1)
 
@@ -112,11 +126,83 @@ class ClickTest(ActionTest):
         button = self.browser.find(".versions button", "Restore")
         with frozen(*self.node.pids()):
             button.click()
+            self.browser.find("#outdated")
             self.browser.click("dialog.progress button", "Cancel")
             self.browser.wait(lambda: not self.browser.all("dialog"), "the action ends")
+            self.assertTrue(self.browser.all("#outdated:not([hidden])"))
         self.node.put("never", "newest")
         self.browser.find(".versions", "newest")
         self.assertEqual(self.changes(), [])
+
+    def test_typing_continues_while_a_save_waits(self):
+        self.node.put("slow", "a")
+        self.open("#/keys/slow")
+        self.browser.wait(lambda: self.value() == "a", "the value")
+        self.edit("b")
+        with frozen(*self.node.pids()):
+            self.save()
+            self.browser.find("dialog.progress")
+            self.type(" and c")
+            self.browser.find("dialog.progress button", "Cancel")
+        self.browser.find(".notice", "Saved slow")
+        self.assertEqual((self.node.get("slow"), self.value()), ("b", "b and c"))
+        self.save()
+        self.wait_for_value("slow", "b and c")
+
+    def test_stop_awaits_the_batch_that_is_under_way_and_undo_can_be_continued(self):
+        at = self.node.put("before", "")
+        for first in 0, 1000, 2000:
+            puts = [{"put": {"key": f"many/{number}", "value": ""}} for number in range(first, first + 1000)]
+            self.node.ask("POST", "/txn", json.dumps({"then": puts}))
+        self.open(f"#/keys/many/?at={at}")
+        self.browser.click("button", "Restore this folder")
+        self.browser.find("dialog li", "3,000 keys will be deleted")
+        self.stop_first_batch("dialog .primary", "Restore")
+        self.browser.find(".notice", "Restored: only 1,024 of 3,000 keys.")
+        self.browser.click("button", "Restore this folder")
+        self.browser.click("dialog .primary", "Restore")
+        self.browser.find(".notice", "Restored: 1,976 keys.")
+        self.stop_first_batch(".notice:last-child button", "Undo")
+        self.browser.find(".notice:last-child", "Undone so far: 1,024 keys.")
+        self.browser.click(".notice:last-child button", "Undo")
+        self.assertNotIn("Skipped", self.browser.find(".notice", "Undone: 1,976 keys.").text)
+
+    def stop_first_batch(self, *button):
+        self.browser.driver.execute_script(HOLD_NEXT_CHANGE)
+        self.browser.click(*button)
+        self.browser.wait(lambda: self.browser.driver.execute_script("return Boolean(window.release)"), "a batch")
+        self.browser.click("dialog.progress button", "Stop")
+        self.browser.find("dialog.progress", "waiting for its result")
+        self.browser.driver.execute_script("release()")
+
+    def test_restore_that_has_been_done_is_not_offered_again(self):
+        for value in "old", "new":
+            self.node.put("again", value)
+        self.open("#/changes/again")
+        self.browser.click(".lines .changed summary")
+        button = self.browser.find(".lines button", "Restore the previous value")
+        button.click()
+        self.browser.click("dialog .primary")
+        self.browser.find(".notice", "Restored: 1 key")
+        button.click()
+        self.browser.find(".notice", "There is nothing to restore")
+
+    def test_revoke_deletes_no_keys_that_the_dialog_has_not_counted(self):
+        lease = json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"]
+        self.open(f"#/leases/{lease}")
+        self.browser.click("main .danger", "Revoke")
+        self.browser.find("dialog", "No keys are attached")
+        self.node.ask("PUT", f"/kv/attached?lease={lease}", "kept")
+        self.browser.click("dialog .danger")
+        self.browser.find(".notice.error", "further keys were attached")
+        self.assertEqual(self.node.get("attached"), "kept")
+
+    def test_name_of_a_new_key_is_typed_after_its_folder(self):
+        self.open("#/keys/app/")
+        self.browser.click("button", "New key")
+        self.browser.find("#new-key")
+        ActionChains(self.browser.driver).send_keys("color ", Keys.ENTER).perform()
+        self.browser.wait(lambda: self.browser.driver.current_url.endswith("#/keys/app/color"), "the new key")
 
     def test_link_to_a_lease_shows_only_that_lease_and_revoke_names_its_lock(self):
         grants = {name: self.node.ask("POST", f"/locks/job-{name}?ttl=10m&client={name}") for name in ("ann", "bob")}

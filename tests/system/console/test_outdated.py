@@ -44,14 +44,15 @@ class SilentNodeTest(EveryViewTest):
                 wait_until_current(self.browser)
 
     def test_views_that_are_opened_during_an_outage_recover(self):
-        for view in "#/keys/vault/", "#/keys/vault/password", "#/keys/vault/?at={at}":
+        for view in "#/keys/vault/", "#/keys/vault/password", "#/keys?show=deleted", "#/keys/vault/?at={at}":
             self.show("#/locks", self.admin)
             self.node.kill()
             self.open(view.format(at=self.at))
             self.browser.find("#outdated")
             self.node.start()
             self.browser.find(*VIEWS[view])
-            self.browser.find("[role=treeitem]", "password")
+            self.browser.find("[role=treeitem]", "vault/")
+        self.browser.find(".moment", "Showing keys as of")
 
 
 class QuorumTest(EditorTest):
@@ -105,6 +106,26 @@ class FreshnessTest(EditorTest):
         self.browser.find(".panel", "No keys in back/ have changed since then")
         self.node.put("back/b", "")
         self.browser.find(".panel", "Since then: 1 key created")
+
+    def test_change_by_another_client_does_not_move_the_focus(self):
+        at = self.node.put("focus", "first")
+        self.node.put("focus", "second")
+        self.open(f"#/keys/focus?at={at}")
+        summary = self.browser.find("summary", "What has changed")
+        self.browser.driver.execute_script("arguments[0].focus()", summary)
+        self.node.put("focus", "third")
+        self.browser.find(".difference .added", "third")
+        self.assertEqual(self.focused(), summary)
+
+    def test_request_that_never_ends_is_noticed_although_others_succeed(self):
+        self.node.put("stuck/a", "old")
+        self.open("#/keys/stuck/")
+        self.browser.find(".contents", "old")
+        self.browser.driver.execute_script("""const real = fetch;
+            window.fetch = (target, options) => target.includes('count_only')
+              ? new Promise(() => {}) : real(target, options);""")
+        self.node.put("stuck/b", "")
+        self.assertRegex(self.browser.find("#outdated", "taking unusually long").text, OUTDATED)
 
     def test_draft_survives_a_look_at_the_past(self):
         self.node.put("draft", "stored")
