@@ -134,7 +134,10 @@ export function openDeleted(place, {key: prefix}) {
   /* Reads further back until there are enough. */
   async function search() {
     for (show(); !isComplete && more.hidden; show()) {
-      const {value, done} = await parts.next();
+      const {value, done} = await parts.next().catch(error => {
+        parts = null; // it cannot continue, so the next poll begins again
+        throw error;
+      });
       newest ||= value?.until;
       addAll(groups, value?.changes ?? []);
       isComplete = done;
@@ -160,7 +163,8 @@ export function openDeleted(place, {key: prefix}) {
       for (const group of shown.filter(({isChecked}) => !isChecked))
         await check(group);
     } catch (error) {
-      parts = null; // the next call begins again
+      if (error.status === 410)
+        parts = null;
       if (error.status !== 403)
         throw error;
       showProblem(state, error);

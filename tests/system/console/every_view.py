@@ -1,5 +1,7 @@
 """Each view of the console, with data that only a token can read."""
 
+import os
+
 from editor_test import EditorTest
 
 SECRET = "hunter2"
@@ -18,6 +20,8 @@ VIEWS = {
     "#/leases": (".owners", "Renew"),
     "#/tokens": (".owners", "admin"),
 }
+# A fault takes seconds to be noticed, so by day it is tried with only some views.
+TRIED = list(VIEWS) if os.environ.get("CONURE_NIGHTLY") else ["#/keys/vault/password", "#/cluster", "#/tokens"]
 
 
 class EveryViewTest(EditorTest):

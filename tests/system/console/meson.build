@@ -33,6 +33,11 @@ foreach name : [
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+foreach name, cases : {'test_access': 'every_view', 'test_outdated': 'SilentNodeTest'}
+  test('console_' + name + '_of_all_views', find_program(name + '.py'), suite: ['nightly', 'faults'], timeout: 600,
+    args: ['-k', cases], depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+endforeach
+
 test('console_test_replace', find_program('test_replace.py'), suite: ['nightly', 'faults'], timeout: 600,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 

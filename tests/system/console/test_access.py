@@ -5,7 +5,7 @@ import json
 
 from selenium.webdriver.common.keys import Keys
 
-from every_view import SECRET, VIEWS, EveryViewTest
+from every_view import SECRET, TRIED, VIEWS, EveryViewTest
 from support.lib.testing import run_tests
 
 COUNT_REQUESTS = """
@@ -36,7 +36,7 @@ class AccessTest(EveryViewTest):
             self.assertNotIn(text, self.page_text())
 
     def test_deleted_token_clears_every_view(self):
-        for view in VIEWS:
+        for view in TRIED:
             with self.subTest(view):
                 self.show(view, self.create("brief", read=[""], write=[""], tokens=True))
                 self.delete("brief")

@@ -52,7 +52,7 @@ class DeletedTest(EditorTest):
               ? Promise.resolve(new Response('{"detail":"the store is damaged"}', {status: 500}))
               : real(target, options);""")
         self.node.ask("DELETE", "/kv/row/a")
-        self.browser.find("main td .problem", "the store is damaged")
+        self.browser.find("#outdated", "the store is damaged")
 
 
 if __name__ == "__main__":

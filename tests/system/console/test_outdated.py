@@ -5,7 +5,7 @@ import time
 from datetime import datetime, timezone
 
 from editor_test import EditorTest
-from every_view import VIEWS, EveryViewTest
+from every_view import TRIED, VIEWS, EveryViewTest
 from page_test import kill_daemon, leader_of
 from support.lib.process import frozen
 from support.lib.testing import run_tests
@@ -27,7 +27,7 @@ class SilentNodeTest(EveryViewTest):
         self.assertNotIn("healthy", self.browser.find("h1").text)
 
     def test_frozen_node(self):
-        for view in VIEWS:
+        for view in TRIED:
             with self.subTest(view):
                 self.show(view, self.admin)
                 with frozen(*self.node.pids()):
@@ -35,7 +35,7 @@ class SilentNodeTest(EveryViewTest):
                 wait_until_current(self.browser)
 
     def test_killed_node(self):
-        for view in VIEWS:
+        for view in TRIED:
             with self.subTest(view):
                 self.show(view, self.admin)
                 self.node.kill()
