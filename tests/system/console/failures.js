@@ -33,17 +33,19 @@
   window.fetch = async (target, options) => {
     if (!target.startsWith('./')) // a test has sent it
       return realFetch(target, options);
+    const {hash} = location;
+    const fail = text => hash === location.hash && add(`${target}: ${text}`); // otherwise the user no longer waits for it
     try {
       const response = await realFetch(target, options);
       const isAnswer = ANSWERS.some(([status, pattern]) => status === response.status && pattern.test(target));
       const token = sessionStorage.getItem('token'); // the tab may have a new one by now
       const isOvertaken = response.status === 401 && token && options.headers.Authorization !== `Bearer ${token}`;
       if (!response.ok && !isAnswer && !isOvertaken)
-        add(`${target}: ${response.status}`);
+        await response.clone().arrayBuffer().finally(() => fail(response.status)); // the page needs it for its message
       return response;
     } catch (error) {
       if (error.name !== 'AbortError')
-        add(`${target}: ${error.message}`);
+        fail(error.message);
       throw error;
     }
   };

@@ -61,8 +61,8 @@ class ValueTest(EditorTest):
                                    ("a.toml", 'a = "12"', ".cm-string")):
             self.node.put(f"colours/{name}", value)
             self.open(f"#/keys/colours/{name}")
-            self.assertNotEqual(self.browser.find(token, "12").value_of_css_property("color"),
-                                self.browser.find(".CodeMirror").value_of_css_property("color"))
+            colour = self.browser.wait(lambda: self.browser.find(token, "12").value_of_css_property("color"))
+            self.assertNotEqual(colour, self.browser.find(".CodeMirror").value_of_css_property("color"))
 
     def test_text_area_stands_in_for_codemirror(self):
         self.browser.command("Network.enable")
