@@ -104,8 +104,11 @@ export async function firstChange(from, prefix = '') {
 
 /** The revision of a moment, which is a revision or a time. */
 export async function revisionAt(at, prefix = '') {
-  if (/^\d+$/.test(at))
+  if (/^\d+$/.test(at)) {
+    if (Number(at) > (await getJson('/status')).applied_index)
+      throw new Problem(503, `This node has not reached revision ${at}.`);
     return Number(at);
+  }
   const [part] = await readableParts(prefix);
   return (await list('/kv', {prefix: part, count_only: true, limit: 1, at})).revision;
 }
@@ -119,14 +122,11 @@ export function differencesSince(revision, where, options) {
   const found = new Map();
   let reached = revision;
   return {revision, async read() {
-    const until = await readChanges({...where, from: reached + 1}, change => {
+    reached = await readChanges({...where, from: reached + 1}, change => {
       const {key, isExpired, time} = change;
       const {old, firstTime} = found.get(key) ?? {old: change.previous, firstTime: time};
       found.set(key, {key, old, now: change.isDeleted ? null : change, isExpired, time, firstTime});
     }, options);
-    if (until < revision)
-      throw new Problem(400, `This node has not reached revision ${revision}.`);
-    reached = until;
     return [...found.values()].filter(({old, now}) => (old || now) && !isSame(old, now));
   }};
 }

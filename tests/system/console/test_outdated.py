@@ -97,6 +97,11 @@ class FreshnessTest(EditorTest):
         self.browser.find(".contents tr", "red")
         self.assertIn("ann", self.browser.find(".contents tr", "with its lease").text)
 
+    def test_future_revision_is_not_called_unchanged(self):
+        self.open("#/keys/future/?at=99999999")
+        self.browser.find("#outdated", "has not reached revision 99999999")
+        self.browser.find(".panel", "Comparing with the current state")
+
     def test_differences_follow_a_restore_and_other_clients(self):
         at = self.node.put("back/a", "old")
         self.node.put("back/a", "new")
