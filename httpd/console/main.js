@@ -31,10 +31,11 @@ function closeView() {
 }
 
 async function showView() {
-  const address = parseAddress(location.hash);
-  const name = Object.hasOwn(views, address.view) ? address.view : 'keys';
+  const {view: wanted} = parseAddress(location.hash), name = Object.hasOwn(views, wanted) ? wanted : 'keys';
   if (current?.name === name) {
-    (await current.view)?.show?.(address);
+    const mine = current, view = await mine.view;
+    if (mine === current)
+      view?.show?.(parseAddress(location.hash)); // it may have changed again
     return;
   }
   closeView();

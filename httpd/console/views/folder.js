@@ -3,7 +3,7 @@
 import {change, writes} from '../core/api.js';
 import {endAfter, readable} from '../core/bytes.js';
 import {act, ask, notify, showProblem, withProgress} from '../core/dialog.js';
-import {fill, h} from '../core/dom.js';
+import {h} from '../core/dom.js';
 import {countKeys, countReadable} from '../core/folder.js';
 import {follow} from '../core/follow.js';
 import {DONE, every} from '../core/live.js';
