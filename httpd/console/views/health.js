@@ -9,14 +9,13 @@ const DISK_FREE_BYTES = 2 * 1024 ** 3, DISK_FREE_PART = 0.1, RESTARTS = 2;
 const CRASHED_S = 900; // a daemon that has run for longer has recovered
 const LAG_MS = 3000; // a node that lags less counts as current
 
-/** The answer of GET /nodes. A removed node may never receive the new membership, and then still lists itself.
- * Without a leader, `applied_ms` is the time of the node's last change. */
+/** The answer of GET /nodes, with `cluster_id`, and with the time of the node's last change in `applied_ms`. A removed node may
+ * never receive the new membership, and then still lists itself. */
 export async function fetchCluster(parameters) {
-  const cluster = await getJson('/nodes', parameters);
-  const status = cluster.leader_id ? null : await getJson('/status');
-  if (status?.membership === 'removed')
+  const cluster = await getJson('/nodes', parameters), status = await getJson('/status');
+  if (status.membership === 'removed')
     cluster.members = cluster.members.filter(member => member.id !== cluster.node_id);
-  return {...cluster, applied_ms: Date.parse(status?.applied_time) || 0};
+  return {...cluster, cluster_id: status.cluster_id, applied_ms: Date.parse(status.applied_time) || 0};
 }
 
 /* ---- the majority ---- */

@@ -27,6 +27,7 @@ export function openState(header, banner) {
   /** @type {any} */
   let cluster = null;
   let confirmed = 0; // when the page was last known to be current
+  let clusterId = ''; // the views know revisions, which mean nothing in another cluster
   let stop = () => {};
 
   function show() {
@@ -48,7 +49,9 @@ export function openState(header, banner) {
       cluster = error.name === 'AbortError' ? cluster : null;
       throw error;
     });
-    const reason = whyNotCurrent(cluster);
+    clusterId ||= cluster.cluster_id;
+    const reason = cluster.cluster_id && cluster.cluster_id !== clusterId
+      ? `${cluster.node_id} now belongs to another cluster, for example after a restore. Reload the page.` : whyNotCurrent(cluster);
     if (reason) {
       confirmed ||= cluster.applied_ms;
       throw new Problem(503, reason);

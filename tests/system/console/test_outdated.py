@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The page never presents old or missing data as current."""
 
+import shutil
 import time
 from datetime import datetime, timezone
 
@@ -73,6 +74,25 @@ class QuorumTest(EditorTest):
         wait_until_current(self.browser)
         leader_of(self.cluster).put("app/color", "green")
         self.browser.find(".contents", "green")
+
+
+class RestoredNodeTest(EditorTest):
+    def test_page_of_the_former_cluster_asks_to_be_reloaded(self):
+        self.node.put("saved", "")
+        self.node.shell("backup", self.cluster.folder / "backup")
+        self.node.put("lost", "")
+        self.open("#/changes")
+        self.browser.find(".lines", "lost")
+        self.browser.find("#state .mark.good")
+        self.node.stop()
+        shutil.rmtree(self.node.data)
+        self.node.restore(self.cluster.folder / "backup")
+        self.node.start()
+        self.assertRegex(self.browser.find("#outdated", "now belongs to another cluster").text, OUTDATED)
+        self.browser.driver.refresh()
+        self.node.put("new", "")
+        self.assertNotIn("lost", self.browser.find(".lines", "new").text)
+        wait_until_current(self.browser)
 
 
 class FreshnessTest(EditorTest):
