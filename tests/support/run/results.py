@@ -52,11 +52,11 @@ def outcome_of(verdict, reasons):
 def result_of(test):
     """A test prints "skipped: REASON" for all or some of its cases. clean.sh appends the CPU time."""
     errors, *times = re.split(r"cpu_seconds: ([\d.]+) ([\d.]+)\n?\Z", test.get("stderr", ""))[:3]
-    lines = test["stdout"].splitlines() + errors.splitlines()
-    reasons = dict.fromkeys(line.removeprefix("skipped: ") for line in lines if line.startswith("skipped: "))
+    output, errors = test["stdout"].splitlines(), errors.splitlines()
+    reasons = dict.fromkeys(line.removeprefix("skipped: ") for line in output + errors if line.startswith("skipped: "))
     outcome, reason = outcome_of(test["result"], reasons)
     return Result(outcome, test["name"].split(" / ")[-1], reason, test["duration"], sum(map(float, times)),
-                  "\n".join([f"---- {test['name']} ended with:", *lines[-FAILURE_LINES:]]))
+                  "\n".join([f"---- {test['name']} ended with:", *output[-FAILURE_LINES:], *errors[-FAILURE_LINES:]]))
 
 
 def read(logs):

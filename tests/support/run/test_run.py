@@ -86,7 +86,7 @@ class Run(Project):
         self.define(a="seq 100; echo the reason >&2; exit 1", b="echo skipped: no disk; exit 77",
                     c="echo skipped: no root >&2", d="exit 77", e="python3 ../case.py")
         output = self.output(1)
-        self.assertRegex(output, r"a ended with:\n77\n(\d+\n){23}the reason\n")
+        self.assertRegex(output, r"a ended with:\n76\n(\d+\n){24}the reason\n")
         *lines, _, totals = output.split("\nquick: ")[-1].splitlines()[1:]
         self.assertEqual([line.strip() for line in lines], [
             "failed: a: FAIL", 'failed: d: skipped without a line "skipped: REASON"', "passed with skips: c: no root",
