@@ -94,9 +94,14 @@ static struct queue *send_again(struct request *request)
     return queue;
 }
 
+/* A last attempt just before the timeout would turn a refusal into an unknown outcome. */
 static void send_after_pause(struct request *request)
 {
-    send_again(request)->pause_end_ms = loop_now_ms(request->front->loop) + BUSY_PAUSE_MS;
+    uint64_t pause_end_ms = loop_now_ms(request->front->loop) + BUSY_PAUSE_MS;
+    if (request->timeout.due_ms < pause_end_ms + HTTPD_ATTEMPT_MS_MIN)
+        fail(request, PROTO_STATUS_BUSY, nullptr);
+    else
+        send_again(request)->pause_end_ms = pause_end_ms;
 }
 
 static void send_with_higher_limit(struct request *request)

@@ -474,7 +474,7 @@ START_TEST(test_access_key_check_is_never_omitted)
     static const char *const requests[] = {"DELETE /leases/5", "DELETE /locks/a%2Fx?lease=5"};
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
-    fixture.front.write_ms_max = 1000; /* a busy leader is asked again until then */
+    fixture.front.write_ms_max = HTTPD_ATTEMPT_MS_MIN; /* a busy leader is not asked again */
     for (unsigned i = 0; i < 2; i++) {
         fixture.status = PROTO_STATUS_BUSY;
         ck_assert_int_eq(ask("writer", requests[i], NULL), 503);

@@ -142,6 +142,17 @@ START_TEST(test_work_waits_for_a_busy_leader)
 }
 END_TEST
 
+START_TEST(test_refused_work_is_not_repeated_just_before_its_timeout)
+{
+    begin();
+    fixture.front.write_ms_max = HTTPD_ATTEMPT_MS_MIN;
+    fixture.status = PROTO_STATUS_BUSY;
+    ck_assert_int_eq(status_of("DELETE /leases/5", nullptr), 503);
+    ck_assert_uint_eq(fixture.calls, 1);
+    fixture_close(&fixture);
+}
+END_TEST
+
 /* The second one waits for the first, and would take as long. */
 START_TEST(test_work_is_not_sent_just_before_its_timeout)
 {
@@ -174,5 +185,6 @@ START_TEST(test_work_is_not_sent_just_before_its_timeout)
 END_TEST
 
 UNIT_MAIN("work", test_write_waits_for_the_upgrade_of_old_data, test_author_is_sent,
-          test_work_is_not_sent_just_before_its_timeout, test_work_is_declared,
+          test_work_is_not_sent_just_before_its_timeout,
+          test_refused_work_is_not_repeated_just_before_its_timeout, test_work_is_declared,
           test_work_limit_rises_until_the_highest, test_work_waits_for_a_busy_leader)
