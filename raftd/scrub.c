@@ -86,13 +86,18 @@ static void continue_with(struct scrub *scrub, enum phase phase)
     loop_timer_set(scrub->loop, &scrub->timer, now_ms + MIN(pause_ms, PAUSE_MS_MAX), step, scrub);
 }
 
-/* The first damage is reported, or else the first failure. */
+/* The first damage is reported, or else the first failure. Damage is logged at once, because the
+ * node may have repaired it when the scrub ends. */
 static void note(struct scrub *scrub, enum scrub_state state, const char *reason)
 {
+    char quoted[600];
     if (scrub->found.state == SCRUB_DAMAGED || scrub->found.state == state)
         return;
     scrub->found.state = (uint8_t)state;
     (void)error_set(&scrub->found.reason, 0, "%s", reason);
+    if (state == SCRUB_DAMAGED)
+        logger_error("scrub_found_damage", "reason=%s",
+                     logger_quoted(quoted, sizeof(quoted), reason));
 }
 
 static void submit(struct scrub *scrub, int (*run)(void *), void (*done)(void *, int))
@@ -198,15 +203,13 @@ static void save_time(struct scrub *scrub)
 static void end(struct scrub *scrub)
 {
     char reason[600];
-    (void)logger_quoted(reason, sizeof(reason), scrub->found.reason.text);
     if (scrub->found.state == SCRUB_CLEAN)
         logger_info("scrub_ended", "ms=%llu",
                     (unsigned long long)(loop_now_ms(scrub->loop) - scrub->began_ms));
-    else if (scrub->found.state == SCRUB_DAMAGED)
-        logger_error("scrub_found_damage", "reason=%s", reason);
+    if (scrub->found.state == SCRUB_FAILED)
+        logger_warning("scrub_failed", "reason=%s",
+                       logger_quoted(reason, sizeof(reason), scrub->found.reason.text));
     else
-        logger_warning("scrub_failed", "reason=%s", reason);
-    if (scrub->found.state != SCRUB_FAILED)
         save_time(scrub);
     scrub->found.id = scrub->requested.id;
     if (scrub->requested.state == SCRUB_RUNNING)
@@ -252,8 +255,10 @@ static void step(void *context)
 
 void scrub_answer(struct scrub *scrub, const struct bus_route *route, bool starts)
 {
-    if (starts && scrub->requested.state != SCRUB_RUNNING)
+    if (starts && scrub->requested.state != SCRUB_RUNNING) {
         scrub->requested = (struct scrub_report){.id = entropy_number(), .state = SCRUB_RUNNING};
+        scrub->found = (struct scrub_report){.state = SCRUB_CLEAN};
+    }
     scrub->must_begin = scrub->must_begin || starts;
     if (starts && (scrub->phase == PHASE_IDLE || loop_timer_is_set(&scrub->timer)))
         continue_with(scrub, scrub->phase);

@@ -18,7 +18,7 @@ struct scrub *scrub_new(struct loop *loop, const struct config *config, struct c
 /* Before the feed and consensus are freed. */
 void scrub_free(struct scrub *scrub);
 /* Answers SCRUB. If `starts`, and a scrub is running, that one begins again without pauses: damage
- * can be newer than its first steps. */
+ * can be newer than its first steps, and what a scheduled scrub has found may be repaired. */
 void scrub_answer(struct scrub *scrub, const struct bus_route *route, bool starts);
 /* When a scrub has last run to its end, with or without damage, in ms since 1970; 0: never. */
 uint64_t scrub_ended_ms(const struct scrub *scrub);

@@ -122,6 +122,19 @@ class Scrub(unittest.TestCase):
         node.wait_until("it is logged", lambda: "page_damaged" in node.output())
         self.assertRegex(repr(scrub(node)), r"^\(1, .*n0: damaged: page \d+ of store/conure.db")
 
+    def test_repaired_damage_is_not_reported_later(self):
+        node = self.enterContext(new_node(scrub_interval="2s"))
+        self.assertEqual(scrub(node)[0], 0)
+        storaged = node.pid("storaged")
+        flip(node.data / "raft/hard_state", b"n0")
+        with frozen(storaged):  # the next scheduled scrub repairs the file, but cannot end
+            wait_for("the damage is found", lambda: "scrub_found_damage" in node.output())
+            self.assertEqual(node.pid("storaged"), storaged)
+            self.assertEqual(json.loads(request(node.http, "POST /scrub")[1])["state"], "running")
+        wait_for("the scrub ends", lambda: report(node)["state"] != "running")
+        self.assertEqual(report(node)["state"], "clean")
+        self.assertEqual(node.output().count("scrub_found_damage"), 1)
+
     def test_no_success_if_a_daemon_ends_meanwhile(self):
         node = self.enterContext(new_node())
         pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
