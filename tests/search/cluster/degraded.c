@@ -12,12 +12,18 @@
 #define BURST_WRITES 8u
 #define BURST_VALUE_BYTES 100000u
 
+uint64_t renewal_held_us;
 static const char *modes[NODES_MAX][PROCESSES_MAX];
 
 void degraded_note(const char *mode)
 {
     const struct process *process = running_process();
     modes[process->machine->number][process - process->machine->processes] = mode;
+}
+
+void degraded_note_held_renewal(void)
+{
+    renewal_held_us = now_us;
 }
 
 static void set_links(unsigned node, struct link link)

@@ -1,5 +1,6 @@
 /* Reports the degraded modes of httpd and etcdd. Their conditions include those of raftd, and draining. */
 #include "httpd/backend/daemons/outage.h"
+#include "httpd/backend/writes/renewals.h"
 #include "tests/search/cluster/degraded.h"
 #include "tests/search/cluster/witness.h"
 
@@ -12,5 +13,7 @@ WRAP(bool, outage_at_turn_end, struct front *front, uint32_t conditions)
             mode = "an outage of a daemon";
     conditions &= ~IS(etcdd_down); /* raftd finds that by a file lock, which is not simulated */
     degraded_note(conditions ? conditions_first(conditions)->text : mode);
+    if (renewals_count(front->renewals) && outage_action(front, OUTAGE_RENEWAL) == OUTAGE_WAIT)
+        degraded_note_held_renewal();
     return has_changed;
 }

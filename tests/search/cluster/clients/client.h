@@ -104,7 +104,6 @@ uint64_t earlier_revision(void);
 bool may_be_gone(uint64_t revision, bool is_etcd);
 
 /* leases.c */
-#define LEASE_LATE_US_MAX (SECOND + 2 * plan.election_us) /* with a healthy quorum */
 struct lease {
     uint64_t id, ttl_us;
     uint64_t until_us; /* it does not expire before */
@@ -115,6 +114,8 @@ void leases_round(struct client *client);
 void long_lease_round(struct client *client);
 /* A task that runs for ever. */
 void *leases_note_hangs(void *unused);
+/* Whether a healthy quorum must by now have ended a lease that was due at this time. */
+bool lease_is_overdue(uint64_t due_us);
 bool lease_grant(struct client *client, struct lease *lease);
 /* Both return 200, 404, NOT_DONE or UNKNOWN. */
 int lease_renew(struct client *client, struct lease *lease);

@@ -5,7 +5,10 @@
  *  - A renewal that reaches a working node in time finds its lease, even if it has to wait there.
  *  - The time that has elapsed carries over leader changes and restarts.
  *  - While a quorum is healthy, a lease does not expire much too late. After its end, it cannot be renewed. */
+#include "common/limits.h"
+#include "common/timeouts.h"
 #include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/degraded.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
 
@@ -49,6 +52,16 @@ static void check_end(const struct lease *lease, uint64_t end_us)
 {
     REQUIRE(end_us >= earliest_end_us(lease), "the lease %lu ends %lu us early", lease->id,
             earliest_end_us(lease) - end_us);
+}
+
+/* The leader first collects the pending renewals of all nodes. While a broken node holds one, that takes up to
+ * 8 seconds at the default election_timeout. */
+bool lease_is_overdue(uint64_t due_us)
+{
+    uint64_t held_us_max =
+        timeouts_with_stall_ms(plan.election_us / MS, LIMIT_ETCD_WAIT_MS) * MS + SECOND;
+    uint64_t collected_us = MIN(MAX(due_us, renewal_held_us), due_us + held_us_max);
+    return now_us >= collected_us + SECOND + 2 * plan.election_us;
 }
 
 static int note_result(struct lease *lease, int result)
@@ -193,9 +206,9 @@ static int renew_at_last_moment(struct client *client, struct lease *lease)
 /* Leases hardly age under a leader whose disk is slow. */
 static void await_expiry(const struct lease *lease, const char *key)
 {
-    uint64_t since_us = now_us, until_us = now_us + lease->ttl_us + LEASE_LATE_US_MAX;
+    uint64_t since_us = now_us;
     const struct disk *disk = &latest_leader->machine->disk;
-    while (!has_expired(lease, key) && now_us < until_us)
+    while (!has_expired(lease, key) && !lease_is_overdue(since_us + lease->ttl_us))
         pause_us(100 * MS);
     REQUIRE(has_expired(lease, key) || lease->is_in_doubt || since_us < calm_since_us() ||
                 disk->sync_us > plan.sync_us,

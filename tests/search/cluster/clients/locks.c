@@ -75,14 +75,14 @@ static bool await_cleanup(const struct client *client)
  * left, but may expire as late as any other. */
 static bool is_lasting_owner(struct client *client, const char *label)
 {
-    uint64_t late_us = now_us + CLEANUP_US + LEASE_LATE_US_MAX;
+    uint64_t due_us = now_us + CLEANUP_US;
     for (unsigned seen = 0; seen < 2; pause_us(CLEANUP_US)) {
         if (ask(client, "200 404", "GET /locks/lock") != 200)
             return false;
         const cJSON *owner = json_get(client->json, "owner");
         if (strcmp(json_get_text(owner, "client"), label) != 0)
             return false;
-        seen += json_get_number(owner, "remaining_s", 0) > 0 || now_us > late_us;
+        seen += json_get_number(owner, "remaining_s", 0) > 0 || lease_is_overdue(due_us);
     }
     return true;
 }
