@@ -130,6 +130,20 @@ static bool is_over_quota(const struct client *client)
                                                                          : 0);
 }
 
+/* A list breaks off with this problem if the history drops its revision while it is being read. That means the
+ * same as the status 410. */
+static void take_late_gone(struct http *http)
+{
+    const char *body = (char *)http->body.bytes;
+    const char *line = strstr(body, "{\"title\":\"Gone\",\"status\":410,");
+    if (http->status != 200 || http->is_complete || !line || !strstr(line, "}\n"))
+        return;
+    http->body.length -= (size_t)(line - body);
+    memmove(http->body.bytes, line, http->body.length + 1);
+    http->status = 410;
+    http->is_complete = true;
+}
+
 static int result_of(const struct client *client, const char *expected, bool is_etcd, bool is_whole)
 {
     int status = client->http.status;
@@ -201,8 +215,10 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     bool stays_open = is_stream && http->status == 200;
     while (!stays_open && http_continue(http, until_us))
         continue;
-    if (!stays_open)
+    if (!stays_open) {
         http_close(http);
+        take_late_gone(http);
+    }
     trace(client->name, "<- n%u %d %.400s", http->machine->number, http->status, body_of(client));
     cJSON_Delete(client->json);
     client->json = cJSON_Parse(body_of(client));

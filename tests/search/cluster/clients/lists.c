@@ -143,6 +143,9 @@ static void list_by_time(struct client *client)
     bool has_true_dates = !is_excused_since(HAD_WRONG_CLOCK, 0);
     REQUIRE(client->http.status == 200 || client->http.status == 410 || !has_true_dates,
             "a time is refused although no clock was wrong: %s", body_of(client));
+    uint64_t oldest = number_of(client->json, "oldest_revision");
+    REQUIRE(client->http.status != 410 || oldest == 1 || may_be_gone(oldest - 1, false),
+            "the state of %lu us ago is gone too early: %s", ago_us, body_of(client));
     if (client->http.status != 200)
         return;
     const cJSON *summary = client_parse_lines(client);
