@@ -75,9 +75,6 @@ static void check_log_line(const struct process *process, const char *line)
         node->reports_full = strstr(event, "disk_full ");
     if (process->daemon == RAFTD && strstr(event, "ready ") == event)
         node->reports_full = false;
-    if (process->daemon == STORAGED &&
-        (strstr(event, "ready ") == event || strstr(event, "store_replaced ") == event))
-        node->store_opened_us = now_us;
     if (process->daemon <= RAFTD && one_in(30))
         wake(&logged_event);
 }

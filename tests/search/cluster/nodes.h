@@ -10,7 +10,6 @@ struct node {
     struct machine *machine;
     unsigned stops, power_cuts; /* while there are any, no daemon is started */
     unsigned excuses;           /* excuses.h */
-    uint64_t store_opened_us;   /* at a start, or after a snapshot */
     /* The newest revision that it has shown a client. Invariants 20 and 21 end with an epoch. */
     uint64_t shown_revision;
     unsigned epoch;

@@ -9,7 +9,6 @@
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 
-
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -128,7 +127,6 @@ void backups_take(struct client *client)
         save_snapshot(client);
     } else if (ask(client, "200", "GET /backup?etcd=%d", is_for_etcd) == 200) {
         uint64_t revision = (is_for_etcd ? check_snapshot : check_backup)(&client->http.body);
-        if (!*http_header(&client->http, "X-Conure-Stale: "))
-            check_revision(client, revision, false);
+        check_revision(client, revision, false);
     }
 }

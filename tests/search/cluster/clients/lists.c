@@ -132,8 +132,7 @@ static void list_pages(struct client *client)
     }
 }
 
-/* The state of some seconds ago has no change that was proposed much later. The manual excepts the first changes
- * after the store was opened. */
+/* The state of some seconds ago has no change that was proposed much later. */
 static void list_by_time(struct client *client)
 {
     struct list list = {folders[0]};
@@ -151,9 +150,7 @@ static void list_by_time(struct client *client)
     const cJSON *summary = client_parse_lines(client);
     const struct version *last = ledger_get(ledger_after(number_of(summary, "revision")) - 1);
     (void)check_page(&list, client->json, summary);
-    bool is_recent = nodes[client->http.machine->number].store_opened_us + ago_us > client->sent_us;
-    REQUIRE(!has_true_dates || is_recent || !last ||
-                last->proposed_us + ago_us < now_us + TIME_ERROR_US,
+    REQUIRE(!has_true_dates || !last || last->proposed_us + ago_us < now_us + TIME_ERROR_US,
             "the state of %lu us ago has revision %lu", ago_us, last->revision);
 }
 

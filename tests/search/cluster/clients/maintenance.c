@@ -24,13 +24,12 @@ static void list_alarms(struct client *client)
     }
 }
 
-/* As in observer.c, a damaged store may lack the key of the hash. */
 static void compare_hashes(struct client *client)
 {
     static uint32_t hashes[REVISIONS_MAX];
     for (unsigned i = 0; i < 2; i++) {
         if (ask(client, "200", "POST /v3/maintenance/hash\n\n{}") != 200 ||
-            is_excused_since(STORE_FAILED, client->sent_revision))
+            (!number_of(client->json, "hash") && may_lack_hash(client)))
             return;
         uint64_t revision = number_of(client->json, "hash_revision");
         uint32_t hash = (uint32_t)number_of(client->json, "hash");
