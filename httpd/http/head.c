@@ -14,7 +14,8 @@ struct parser {
     char *at, *end;
     struct head head;
     const char *content_length, *transfer_encoding, *expect; /* NULL: there was no such field */
-    const char *scheme, *authority, *has_leader;
+    const char *scheme, *authority;
+    const char *token, *authorization, *has_leader; /* known_metadata */
     struct problem *problem;
 };
 
@@ -52,7 +53,6 @@ static const struct known_field known_fields[] = {
     {NAME("X-Conure-Heartbeat"), KEPT_IN(head.heartbeat)},
     {NAME("Idempotency-Key"), KEPT_IN(head.idempotency_key)},
     {NAME("Authorization"), KEPT_IN(head.authorization)},
-    {NAME("Grpc-Metadata-Hasleader"), FIRST_IN(has_leader)},
     {NAME("Connection"), LIST},
     {NAME("Forwarded"), PROXY},
     {NAME("X-Forwarded-For"), PROXY},
@@ -70,10 +70,8 @@ static const struct known_field known_fields_2[] = {
     {NAME(":authority"), KEPT_IN(authority)},
     {NAME("content-type"), KEPT_IN(head.content_type)},
     {NAME("user-agent"), FIRST_IN(head.user_agent)},
-    {NAME("token"), FIRST_IN(head.token)},
     {NAME("grpc-timeout"), KEPT_IN(head.timeout)},
     {NAME("grpc-encoding"), FIRST_IN(head.message_encoding)},
-    {NAME("hasleader"), FIRST_IN(has_leader)},
     {NAME("connection"), FORBIDDEN},
     {NAME("proxy-connection"), FORBIDDEN},
     {NAME("keep-alive"), FORBIDDEN},
@@ -81,6 +79,14 @@ static const struct known_field known_fields_2[] = {
     {NAME("upgrade"), FORBIDDEN},
 };
 #define FIELDS_COUNT_2 (sizeof(known_fields_2) / sizeof(*known_fields_2))
+
+/* What etcd's clients send with a call. */
+static const struct known_field known_metadata[] = {
+    {NAME("token"), FIRST_IN(token)},
+    {NAME("authorization"), FIRST_IN(authorization)},
+    {NAME("hasleader"), FIRST_IN(has_leader)},
+};
+constexpr size_t METADATA_COUNT = sizeof(known_metadata) / sizeof(*known_metadata);
 
 static int refuse(struct parser *parser, unsigned status, const char *detail)
 {
@@ -290,6 +296,16 @@ static const struct known_field *find_known(const struct known_field *fields, si
     return NULL;
 }
 
+/* As in etcd's JSON gateway, the field Grpc-Metadata-NAME is the metadata NAME. */
+static const struct known_field *find_field(const char *name, size_t name_bytes)
+{
+    static constexpr char prefix[] = "Grpc-Metadata-";
+    constexpr size_t skipped = sizeof(prefix) - 1;
+    if (name_bytes <= skipped || strncasecmp(name, prefix, skipped))
+        return find_known(known_fields, FIELDS_COUNT, name, name_bytes);
+    return find_known(known_metadata, METADATA_COUNT, name + skipped, name_bytes - skipped);
+}
+
 static const char **kept_value(struct parser *parser, const struct known_field *field)
 {
     return (const char **)(void *)((char *)parser + field->offset);
@@ -317,6 +333,7 @@ static void join(struct parser *parser, const char *list, const char *value)
     free(copy);
     move_values(parser, known_fields, FIELDS_COUNT, end, 1 + length);
     move_values(parser, known_fields_2, FIELDS_COUNT_2, end, 1 + length);
+    move_values(parser, known_metadata, METADATA_COUNT, end, 1 + length);
 }
 
 static int keep(struct parser *parser, const struct known_field *field, const char *value)
@@ -357,8 +374,7 @@ static int read_field(struct parser *parser, char *line, char *end)
     while (value < end && is_blank(end[-1]))
         end--;
     *end = '\0';
-    const struct known_field *known =
-        find_known(known_fields, FIELDS_COUNT, line, (size_t)(colon - line));
+    const struct known_field *known = find_field(line, (size_t)(colon - line));
     return known ? keep(parser, known, value) : 0;
 }
 
@@ -413,9 +429,17 @@ static int check_framing(struct parser *parser)
         return refuse(parser, HTTP_BAD_REQUEST, "Content-Length is not a number");
     head->is_chunked = encoding != NULL;
     head->has_length = length != NULL;
-    head->has_leader = parser->has_leader && !strcmp(parser->has_leader, "true");
     head->expects_continue = !head->is_1_0 && expect && !strcasecmp(expect, "100-continue");
     return 0;
+}
+
+/* etcd prefers `token`, and takes either form of `authorization` at random if it gets both. */
+static void use_metadata(struct parser *parser)
+{
+    struct head *head = &parser->head;
+    const char *authorization = head->authorization ? head->authorization : parser->authorization;
+    head->login = parser->token ? parser->token : authorization;
+    head->has_leader = parser->has_leader && !strcmp(parser->has_leader, "true");
 }
 
 int head_parse(char *text, size_t length, struct head *ret_head, struct problem *problem)
@@ -434,6 +458,7 @@ int head_parse(char *text, size_t length, struct head *ret_head, struct problem 
         status = check_framing(&parser);
     if (status)
         return status;
+    use_metadata(&parser);
     parser.head.closes = parser.head.closes || (parser.head.is_1_0 && !parser.head.keeps_open);
     *ret_head = parser.head;
     return 0;
@@ -474,7 +499,9 @@ static int read_fields_2(struct parser *parser)
             return refuse(parser, HTTP_BAD_REQUEST, "invalid pseudo-header field");
         has_others = !is_pseudo;
         if (!known)
-            known = find_known(known_fields, FIELDS_COUNT, name, name_bytes);
+            known = find_field(name, name_bytes);
+        if (!known) /* gRPC sends metadata without a prefix */
+            known = find_known(known_metadata, METADATA_COUNT, name, name_bytes);
         int status = known ? keep(parser, known, value) : 0;
         if (status)
             return status;
@@ -537,6 +564,7 @@ int head_read_fields(char *text, size_t length, bool has_body, struct head *ret_
     ret_head->content_type = find_content_type(&parser);
     if (status)
         return status;
+    use_metadata(&parser);
     parser.head.is_chunked = has_body && !parser.head.has_length;
     *ret_head = parser.head;
     return 0;

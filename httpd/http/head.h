@@ -42,10 +42,12 @@ struct head {
 
     /* Only with HTTP/2, for gRPC. */
     const char *content_type, *user_agent;
-    const char *token;            /* metadata of etcd's clients: the access token */
     const char *timeout;          /* grpc-timeout */
     const char *message_encoding; /* grpc-encoding */
-    bool has_leader; /* metadata of etcd's clients: the request ends when there is no leader */
+
+    /* From the metadata of etcd's clients, in gRPC or JSON. */
+    const char *login; /* `token`, or else `authorization` */
+    bool has_leader;   /* the request ends when there is no leader */
 };
 
 /* The length of the head at the beginning of `bytes`, with the empty line at its end, whatever ends

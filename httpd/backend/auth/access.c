@@ -314,11 +314,12 @@ static const struct access_token *find_text(const struct access *access, const c
                              : NULL;
 }
 
-/* The header field with the token, or "". Only clients of etcd use the first one. */
+/* The header field with the token, or "". Only the etcd port reads metadata. */
 static const char *field_of(const struct request *request)
 {
-    const struct head *head = &request->head;
-    return head->token ? head->token : head->authorization ? head->authorization : "";
+    const char *field =
+        request->front->identify ? request->head.login : request->head.authorization;
+    return field ? field : "";
 }
 
 const char *access_credentials(const struct request *request)

@@ -8,7 +8,7 @@ import grpc
 from support.lib.cluster import Cluster, EtcdCluster
 from support.lib.etcd_clients import Grpc, Json
 from support.lib.etcd_messages import TYPES
-from support.lib.http_client import fetch
+from support.lib.http_client import connect, exchange, fetch
 from support.lib.node import STABLE_LEADER
 from support.lib.timing import wait_for
 
@@ -76,6 +76,38 @@ def check_tokens_of_etcd(store):
         with refused("invalid auth token"):
             Grpc(store.addresses[0], token).call("Range", key=b"a")
     log_in(store, "root").call("Range", key=b"a")
+
+
+def put_with(address, *fields):
+    """The response of the JSON gateway. The same name may occur in several fields."""
+    body = b'{"key": "eg=="}'
+    with contextlib.closing(connect(address)) as connection:
+        connection.putrequest("POST", "/v3/kv/put")
+        for field in ("Content-Length", len(body)), *fields:
+            connection.putheader(*field)
+        connection.endheaders(body)
+        return connection.getresponse().read().decode()
+
+
+def check_metadata_of_the_gateway(store):
+    """Only root may write the key, so the response shows which login counts."""
+    root, user = (Json(store.addresses[1]).call("Authenticate", name=name, password="secret").token
+                  for name in ("root", "a b"))
+    token, authorization = "Grpc-Metadata-Token", "Grpc-Metadata-Authorization"
+    for expected, *fields in (("revision", (token, root)),
+                              ("revision", (token.upper(), root)),
+                              ("revision", (authorization, root)),
+                              ("revision", ("Authorization", "Basic cHJveHk6cHJveHk="), (token, root)),
+                              ("revision", (token, root), (token, user)),
+                              ("revision", (token + "s", user), ("Authorization", root)),
+                              ("permission denied", (token, user), (token, root)),
+                              ("permission denied", ("Authorization", root), (token, user)),
+                              ("permission denied", (authorization, root), (token, user)),
+                              ("invalid auth token", (token, "x" + root), ("Authorization", root)),
+                              ("user name is empty", ("Token", root)),
+                              ("user name is empty", ("Grpc-Metadata-Grpc-Metadata-Token", root))):
+        response = put_with(store.addresses[1], *fields)
+        assert expected in response, (fields, response)
 
 
 def stream(client, path, name, /, **fields):
@@ -191,6 +223,10 @@ def check_tokens(store):
     with refused("401"):
         fetch(f"{store.nodes[0].url}/kv/a")
     token = store.nodes[0].shell("token", "create", "rescue", "--all")
+    node = store.nodes[0]
+    assert "revision" in put_with(node.etcd, ("Grpc-Metadata-Token", token))
+    for name in "Grpc-Metadata-Token", "Grpc-Metadata-Authorization":  # the HTTP API has no metadata
+        assert exchange(node.http, "GET", "/kv/a", headers={name: f"Bearer {token}"})[0] == 401
     Grpc(store.addresses[0], token).call("AuthUserChangePassword", name="root", password="new")
     root = log_in(store, "root", "new")
     root.call("AuthDisable")
@@ -206,7 +242,7 @@ def main():
         large = [check_limit] if "--large" in sys.argv else []
         own = [] if is_etcd else [check_lost_permission, *large, check_restart, check_status_without_login,
                                   check_flood_of_logins, check_old_password, check_tokens]
-        for check in [check_setup, check_rights, check_tokens_of_etcd, *own]:
+        for check in [check_setup, check_rights, check_tokens_of_etcd, check_metadata_of_the_gateway, *own]:
             check(store)
             print("ok", check.__name__, flush=True)
 

@@ -49,10 +49,7 @@ END_TEST
 
 START_TEST(test_head_refuses_ambiguous_heads)
 {
-#define HEAD(raw)                                                                                  \
-    {                                                                                              \
-        raw, sizeof(raw) - 1                                                                       \
-    }
+#define HEAD(raw) {raw, sizeof(raw) - 1}
     static const struct {
         const char *raw;
         size_t length;
@@ -324,9 +321,27 @@ START_TEST(test_head_knows_the_metadata_of_etcd)
     struct problem problem;
     ck_assert_int_eq(head_read_fields(text, sizeof(text), true, &head, &problem), 0);
     ck_assert_str_eq(head.content_type, "application/grpc");
-    ck_assert_str_eq(head.token, "abc");
+    ck_assert_str_eq(head.login, "abc");
     ck_assert_str_eq(head.timeout, "5S");
     ck_assert(head.has_leader);
+}
+END_TEST
+
+START_TEST(test_head_knows_the_metadata_of_the_gateway)
+{
+    char text[] = FIRST "host\0h\0authorization\0a\0grpc-metadata-token\0b\0"
+                        "grpc-metadata-hasleader\0true";
+    struct head head;
+    struct problem problem;
+    ck_assert_int_eq(head_read_fields(text, sizeof(text), true, &head, &problem), 0);
+    ck_assert_str_eq(head.login, "b");
+    ck_assert(head.has_leader);
+    ck_assert_int_eq(CHECK("GET / HTTP/1.0\r\nGrpc-Metadata-Authorization: a\r\nToken: b\r\n"
+                           "Hasleader: true\r\nGrpc-Metadata-: c\r\nGrpc-Metadata-Host: d\r\n\r\n",
+                           &head, &problem),
+                     0);
+    ck_assert_str_eq(head.login, "a");
+    ck_assert(!head.has_leader && !head.authorization && !head.host);
 }
 END_TEST
 
@@ -365,16 +380,17 @@ START_TEST(test_head_joins_the_lines_of_lists)
     ck_assert_str_eq(head.host, "h");
     ck_assert_str_eq(head.origin, "o");
     ck_assert_uint_eq(head.content_length, 12);
-    char text[] = FIRST "if-match\0a\0token\0t\0if-match\0b\0host\0h";
+    char text[] = FIRST "if-match\0a\0token\0t\0hasleader\0true\0if-match\0b\0host\0h";
     ck_assert_int_eq(head_read_fields(text, sizeof(text), true, &head, &problem), 0);
     ck_assert_str_eq(head.if_match, "a,b");
-    ck_assert_str_eq(head.token, "t");
+    ck_assert_str_eq(head.login, "t");
+    ck_assert(head.has_leader);
 }
 END_TEST
 
 UNIT_MAIN("head", test_head_reads_the_fields_of_http2, test_head_knows_the_metadata_of_etcd,
-          test_head_knows_valid_fields_of_http2, test_head_accepts_valid_heads,
-          test_head_refuses_ambiguous_heads, test_head_finds_what_the_head_says,
-          test_head_refuses_what_is_too_large, test_head_refuses_too_many_fields,
-          test_head_uses_the_host_of_an_absolute_target,
+          test_head_knows_the_metadata_of_the_gateway, test_head_knows_valid_fields_of_http2,
+          test_head_accepts_valid_heads, test_head_refuses_ambiguous_heads,
+          test_head_finds_what_the_head_says, test_head_refuses_what_is_too_large,
+          test_head_refuses_too_many_fields, test_head_uses_the_host_of_an_absolute_target,
           test_head_knows_whether_the_connection_ends, test_head_joins_the_lines_of_lists)
