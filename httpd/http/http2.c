@@ -492,12 +492,13 @@ static void set_options(nghttp2_option *options)
         additions->set_max_queue_size(options, SIZE_MAX);
 }
 
+/* As in etcd, the settings announce no limit for the size of headers. libnghttp2 1.72 would enforce
+ * that limit with a bare reset, whereas exchange.c responds with the reason. */
 static int open_session(struct http2 *http2)
 {
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTPD_STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTPD_STREAM_WINDOW_BYTES},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTPD_HEADER_BYTES_MAX},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* faster: all requests are equal */
     };
     size_t count = sizeof(settings) / sizeof(*settings);

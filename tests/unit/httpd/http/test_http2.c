@@ -579,6 +579,10 @@ START_TEST(test_http2_long_heads_are_refused)
     ck_assert(http2_has_line(&long_field.head, ":status: 431"));
     ck_assert(http2_has_line(&many_fields.head, ":status: 431"));
     ck_assert(http2_has_line(&twice.head, ":status: 400"));
+    /* With an announced limit, libnghttp2 1.72 resets the stream instead. */
+    ck_assert_uint_eq(
+        nghttp2_session_get_remote_settings(client.session, NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE),
+        UINT32_MAX);
     buffer_free(&fields);
     http2_call_free(&long_field);
     http2_call_free(&many_fields);
