@@ -133,4 +133,4 @@ def test(store, folder):
 
 
 if __name__ == "__main__":
-    harness.main(test, install.debian)
+    harness.main(test, install.debian, etcd_trust_local_users="true")  # for USER
