@@ -4,8 +4,9 @@
 
 #include "httpd/http/request.h"
 
-/* Kubernetes uses functions of etcd 3.5 and 3.6 only if the version says that they exist. */
-#define VERSION_OF_ETCD "3.6.0"
+/* Kubernetes requests the progress of watches only from 3.5.13 on. With RejectOldCluster, etcd's Go
+ * client refuses a server that is more than one minor version older than the client. */
+#define VERSION_OF_ETCD "3.7.0"
 
 void version_serve(struct request *request);
 /* 503 if this node cannot serve clients. `serializable=true`: reads of its own data are enough. */

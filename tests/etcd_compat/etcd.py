@@ -22,7 +22,7 @@ import urllib.parse
 
 PROGRAMS = pathlib.Path(__file__).resolve().parents[2]  # the build directory: this file is copied to tests/etcd_compat/
 HTTP_PORT_OFFSET = 2  # etcd's tests use the port of clients and the next one
-READY_LINES = ["enabled capabilities for version 3.6", "published the address for clients"]
+READY_LINES = ["enabled capabilities for version", "published the address for clients"]
 # Flags that describe etcd, and change nothing here. Some have a value.
 IGNORED = {"--initial-cluster-token": True, "--snapshot-count": True, "--max-concurrent-streams": True,
            "--initial-advertise-peer-urls": True, "--advertise-client-urls": True, "--strict-reconfig-check": True,

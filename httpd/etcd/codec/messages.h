@@ -1,4 +1,4 @@
-/* The messages of etcd's API, versions 3.4 to 3.6. Members have the names of etcd's fields, so its
+/* The messages of etcd's API, versions 3.4 to 3.7. Members have the names of etcd's fields, so its
  * documentation also describes them. Fields that etcdd neither reads nor sets are left out. Messages with
  * the same fields share a struct; the comment then names them. NAME_schema describes struct NAME to the
  * codec. */

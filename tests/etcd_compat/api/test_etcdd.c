@@ -93,7 +93,7 @@ static void visitor_end(struct visitor *visitor)
 
 START_TEST(test_etcdd_says_its_version_and_health)
 {
-    static const char version[] = "{\"etcdserver\":\"3.6.0\",\"etcdcluster\":\"3.6.0\"}";
+    static const char version[] = "{\"etcdserver\":\"3.7.0\",\"etcdcluster\":\"3.7.0\"}";
     open_node(NULL);
     struct answer answer = ask(&node, "/version", NULL);
     ck_assert_int_eq(answer.status, 200);
@@ -132,7 +132,7 @@ START_TEST(test_etcdd_also_serves_http2)
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     ck_assert_int_eq(version, CURL_HTTP_VERSION_2_0);
     ck_assert_int_eq(status, 200);
-    ck_assert_ptr_nonnull(strstr(output, "\"etcdserver\":\"3.6.0\""));
+    ck_assert_ptr_nonnull(strstr(output, "\"etcdserver\":\"3.7.0\""));
     curl_easy_cleanup(curl);
     node_free(&node);
 }
