@@ -53,6 +53,9 @@
 /* If the leader does not answer members in this time, or in --timeout if that is given, the table
  * shows what another node knows. */
 #define REPL_LEADER_TIMEOUT_MS 3000u
+/* scrub repeats a request so often if a load balancer passes it to other nodes. A random choice among
+ * five nodes misses the right one less than once in a billion times. */
+static constexpr unsigned REPL_BALANCED_REQUESTS_MAX = 100;
 /* wait repeats a refused token, which a new cluster may not have created yet. With this pause, it stays
  * below the rate at which a node blocks the address. */
 #define REPL_TOKEN_RETRY_MS 1000u

@@ -22,6 +22,21 @@ static int ask(const struct invocation *invocation, const struct url_servers *se
     return exit_code;
 }
 
+/* A load balancer may pass each request to another node. */
+static int ask_same_node(const struct invocation *invocation, const struct url_servers *server,
+                         const char *node, cJSON **report)
+{
+    for (unsigned i = 0; i < REPL_BALANCED_REQUESTS_MAX; i++) {
+        int exit_code = ask(invocation, server, "GET", report);
+        if (exit_code || !strcmp(json_get_text_or(*report, "node_id", node), node))
+            return exit_code;
+    }
+    return FAIL(invocation, EXIT_UNAVAILABLE,
+                "%s no longer leads to %s, which was checking its files: give --server the "
+                "address of that node",
+                server->urls[0], node);
+}
+
 /* The report has another id, or none, if raftd has restarted. */
 static int show(const struct invocation *invocation, const cJSON *report, const char *id)
 {
@@ -52,7 +67,8 @@ static void show_progress(const struct invocation *invocation, const struct url_
         return;
     bool is_answered = request_send(invocation, &request, &(struct error){""}) == CLIENT_ANSWERED;
     cJSON *status = is_answered ? client_json(&invocation->session->client.answer) : NULL;
-    double percent = json_get_number(status, "scrub_percent", 0);
+    bool is_same = !strcmp(json_get_text(status, "node_id"), node);
+    double percent = is_same ? json_get_number(status, "scrub_percent", 0) : 0;
     cJSON_Delete(status);
     if (percent > 0)
         progress_show("%s: %.0f%% checked", node, percent);
@@ -63,15 +79,16 @@ static void show_progress(const struct invocation *invocation, const struct url_
 static int scrub_server(const struct invocation *invocation, const struct url_servers *server)
 {
     cJSON *report = NULL;
-    char id[32];
+    char id[32], node[LIMIT_NODE_ID_BYTES_MAX + 1];
     int exit_code = ask(invocation, server, "POST", &report);
     snprintf(id, sizeof(id), "%s", json_get_text(report, "id"));
-    for (unsigned pause_ms = 5; !strcmp(json_get_text(report, "state"), "running") &&
+    snprintf(node, sizeof(node), "%s", json_get_text(report, "node_id"));
+    for (unsigned pause_ms = 5; !exit_code && !strcmp(json_get_text(report, "state"), "running") &&
                                 !strcmp(json_get_text(report, "id"), id);
          pause_ms = MIN(2 * pause_ms, REPL_RETRY_MS)) {
-        show_progress(invocation, server, json_get_text(report, "node_id"));
+        show_progress(invocation, server, node);
         (void)usleep(pause_ms * 1000);
-        exit_code = ask(invocation, server, "GET", &report);
+        exit_code = ask_same_node(invocation, server, node, &report);
     }
     if (!exit_code)
         exit_code = show(invocation, report, id);

@@ -55,6 +55,21 @@ static cJSON *parse_status(const char *text)
     return status;
 }
 
+/* Returns false with the reason in member->problem, unless the member itself has sent its status. */
+static bool ask_status(struct member *member)
+{
+    const char *text = ask(member, "/status");
+    member->status = text ? parse_status(text) : nullptr;
+    const char *id = json_get_text_or(member->status, "node_id", member->id);
+    if (!strcmp(id, member->id))
+        return text;
+    snprintf(member->problem, sizeof(member->problem), "%.300s leads to another node, %.100s",
+             member->servers.urls[0], id);
+    member->now.at_ms = 0;
+    forget(member);
+    return false;
+}
+
 static void *run(void *context)
 {
     struct member *member = context;
@@ -69,9 +84,8 @@ static void *run(void *context)
     member->now.at_ms = 0;
     if (text)
         sample_read(&member->now, text, clock_monotonic_ms());
-    if (text && (text = ask(member, "/status")))
-        member->status = parse_status(text);
-    if (text && cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")) &&
+    if (text && ask_status(member) &&
+        cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")) &&
         (text = ask(member, "/raft/config")))
         member->configuration = cJSON_Parse(text);
     return NULL;
@@ -189,19 +203,28 @@ void nodes_ask(struct nodes *nodes)
     update_configuration(nodes);
 }
 
-/* The node that has answered may have another address for this client than for the other nodes. It
- * reports "connected" only for the others. */
+/* The URL that has answered may be a forwarded port, and the only way to its node. But it may also be a
+ * load balancer, so the member's own address is preferred if it works. */
+static void choose_address(const struct nodes *nodes, struct member *member, const char *url)
+{
+    const struct url_servers *servers = &nodes->options->servers;
+    if (nodes->count > 1 && !servers->socket[0] && member->servers.count &&
+        (!strcmp(member->servers.urls[0], url) || ask_status(member)))
+        return;
+    member->servers = *servers;
+    member->servers.count = 1;
+    snprintf(member->servers.urls[0], LIMIT_URL_BYTES_MAX, "%s", url);
+}
+
+/* The node that has answered reports "connected" only for the others. */
 static void keep_server(struct nodes *nodes, const char *url)
 {
     const cJSON *server;
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
     {
         for (unsigned i = 0; i < nodes->count && !cJSON_HasObjectItem(server, "connected"); i++)
-            if (!strcmp(nodes->members[i]->id, json_get_text(server, "id"))) {
-                nodes->members[i]->servers = nodes->options->servers;
-                nodes->members[i]->servers.count = 1;
-                snprintf(nodes->members[i]->servers.urls[0], LIMIT_URL_BYTES_MAX, "%s", url);
-            }
+            if (!strcmp(nodes->members[i]->id, json_get_text(server, "id")))
+                choose_address(nodes, nodes->members[i], url);
     }
 }
 
