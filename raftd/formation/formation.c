@@ -190,9 +190,7 @@ static void count_answers(const struct formation_own *own, const struct seed_ans
 static void wait_for_first_seed(const struct config *config, const struct seed_answer *answers,
                                 struct formation *formation)
 {
-    if (answers[0].is_self)
-        reason_set(&formation->reason, BECAUSE(first_seed_without_bootstrap));
-    else if (answers[0].state == SEED_SILENT)
+    if (answers[0].state == SEED_SILENT)
         reason_set(&formation->reason, BECAUSE(first_seed_silent), config->seeds[0]);
     else
         reason_set(&formation->reason, BECAUSE(first_seed_waits), config->seeds[0]);
@@ -286,6 +284,29 @@ static bool must_wait_for_majority(const struct formation_own *own,
     return true;
 }
 
+/* The list of a node that only joins cannot be wrong in the ways that matter to a founder. It may name
+ * a load balancer, which is silent, or leads to any node, including this one. */
+static void wait_without_bootstrap(const struct formation_own *own,
+                                   const struct seed_answer *answers, struct formation *formation)
+{
+    const struct config *config = own->config;
+    bool is_first = answers[0].is_self && config->seeds_count > 1;
+    formation->has_doubt = config->bootstrap_needs_all && has_doubt(own, answers, formation);
+    for (uint32_t i = 0; i < config->seeds_count; i++) {
+        is_first = is_first && (!i || !answers[i].is_self);
+        if (answers[i].is_excluded) {
+            reason_set(&formation->reason, BECAUSE(seed_excluded), config->seeds[i]);
+            return;
+        }
+    }
+    if (formation->has_doubt)
+        return;
+    if (is_first)
+        reason_set(&formation->reason, BECAUSE(first_seed_without_bootstrap));
+    else
+        reason_set(&formation->reason, BECAUSE(no_cluster_found));
+}
+
 void formation_decide(const struct formation_own *own, const struct seed_answer *answers,
                       struct formation *ret_formation)
 {
@@ -307,10 +328,12 @@ void formation_decide(const struct formation_own *own, const struct seed_answer 
     } else if (own->aside) {
         ret_formation->has_doubt = true;
         ret_formation->reason = *own->aside;
+    } else if (!config->bootstrap) {
+        wait_without_bootstrap(own, answers, ret_formation);
     } else if (config->bootstrap_needs_all ? must_wait_for_all(own, answers, ret_formation)
                                            : must_wait_for_majority(own, answers, ret_formation)) {
         return;
-    } else if (answers[0].is_self && config->bootstrap) {
+    } else if (answers[0].is_self) {
         count_answers(own, answers, ret_formation);
     } else {
         wait_for_first_seed(config, answers, ret_formation);

@@ -252,7 +252,7 @@ WITHOUT_ROW = {
         first_seed_silent first_seed_waits member_silent node_has_data just_started members_file_unread
         listed_node_silent seed_excluded seed_silent seed_has_doubt seed_refuses certificate_flawed seed_needs_key
         seed_of_other_user seed_needs_certificate seed_has_other_ca seed_tls_fails seeds_need_token join_failed
-        join_refused data_aside backup_exists backup_unread""",
+        join_refused data_aside backup_exists backup_unread no_cluster_found""",
     "the node has no other member to send its clients to": "founding seed_is_rival still_a_member",
     "it concerns the whole cluster, so no node is better":
         "quorum_without_data awaits_token awaits_upgrade state_disputed",

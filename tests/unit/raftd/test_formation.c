@@ -106,7 +106,13 @@ START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)
     for (unsigned i = 0; i < sizeof(decisions) / sizeof(*decisions); i++)
         expect(&decisions[i]);
     config.bootstrap = false; /* the node must not create a cluster */
-    expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, "bootstrap is false"});
+    expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, "the first seed"});
+    static const char *const behind_balancer[] = {"---", "-SN", "SS-", "NS=", "DSN", "NNN"};
+    for (unsigned i = 0; i < 2 * sizeof(behind_balancer) / sizeof(*behind_balancer); i++) {
+        config.bootstrap_needs_all = !(i % 2);
+        expect(&(struct decision){behind_balancer[i / 2], "", false, FORMATION_WAIT, 0, false,
+                                  "the seeds lead to no cluster"});
+    }
     config.bootstrap = true;
 }
 END_TEST
