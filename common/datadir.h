@@ -16,6 +16,7 @@
 #define DATADIR_UNUSABLE_PATH "store/unusable"                 /* storaged/serve/damage.h */
 #define DATADIR_DAMAGED_TREE_PATH DATADIR_TREE_PATH ".damaged" /* the same */
 #define DATADIR_LOST_TREE_PREFIX DATADIR_TREE_PATH ".lost-"    /* the same */
+#define DATADIR_BACKUP_NAME_PATH "store/backup"                /* storaged/archive/disk.h */
 #define DATADIR_RAFT_PATH "raft"
 /* These three: raftd/replication/repair.h */
 #define DATADIR_REPLICATED_PATH "raft/replicated"

@@ -20,6 +20,10 @@
 #define PAUSE_US 500000u
 #define ROUNDS_PER_MESSAGE 20u
 
+/* A seed may be a load balancer in front of members and empty nodes. If it chooses at random among
+ * five nodes, so many requests miss a single member once in 1,200 times. */
+static constexpr unsigned BALANCED_REQUESTS_MAX = 32;
+
 static bool is_first_seed(const struct config *config)
 {
     char own[LIMIT_ADDRESS_BYTES_MAX];
@@ -75,14 +79,28 @@ static struct seed_answer ask(const struct config *config, const char *seed, con
     return answer;
 }
 
-/* Asks the seeds from `first` on. `silence` gets the reason of one that has not answered. */
-static void ask_seeds(const struct config *config, uint32_t first, struct seed_answer *answers,
-                      struct error *silence)
+/* Asks all seeds but the first, which is this node. `silence` gets the reason of one that has not
+ * answered. */
+static void ask_other_seeds(const struct config *config, struct seed_answer *answers,
+                            struct error *silence)
 {
     char header[HEADER_BYTES];
     make_header(config, header);
-    for (uint32_t i = first; i < config->seeds_count; i++)
+    for (uint32_t i = 1; i < config->seeds_count; i++)
         answers[i] = ask(config, config->seeds[i], header, silence);
+}
+
+/* Each request has its own connection, which a load balancer may pass to another node. */
+static struct seed_answer find_member(const struct config *config, const char *seed)
+{
+    char header[HEADER_BYTES];
+    struct seed_answer answer;
+    unsigned count = 0;
+    make_header(config, header);
+    do
+        answer = ask(config, seed, header, nullptr);
+    while ((answer.state == SEED_NEW || answer.is_excluded) && ++count < BALANCED_REQUESTS_MAX);
+    return answer;
 }
 
 static int await_seeds(const struct config *config, struct error *reason)
@@ -93,7 +111,7 @@ static int await_seeds(const struct config *config, struct error *reason)
     memcpy(answers[0].node_id, config->node_id, sizeof(config->node_id));
     for (unsigned round = 0;; round++) {
         reason->text[0] = '\0';
-        ask_seeds(config, 1, answers, reason);
+        ask_other_seeds(config, answers, reason);
         formation_decide(&own, answers, &as_restored);
         formation_decide(&(struct formation_own){.config = config, .cluster_id = ""}, answers,
                          &as_empty);
@@ -149,7 +167,8 @@ int founder_check_rivals(const struct formation_own *own, struct error *error)
 {
     struct seed_answer answers[LIMIT_SEEDS_MAX];
     struct formation formation;
-    ask_seeds(own->config, 0, answers, NULL);
+    for (uint32_t i = 0; i < own->config->seeds_count; i++)
+        answers[i] = find_member(own->config, own->config->seeds[i]);
     formation_decide(own, answers, &formation);
     if (formation.step != FORMATION_YIELD)
         return 0;
@@ -168,6 +187,7 @@ int founder_check_rivals(const struct formation_own *own, struct error *error)
         "%.100s belongs to a cluster with data, and this would create a second one: "
         "nothing was changed. To join that cluster, start this node with an empty "
         "data_dir. To replace it, first stop all its nodes, and move their data aside. "
-        "For a separate cluster, use other seeds, or --force (not for a migration)",
+        "For a separate cluster, use other seeds; recover and a restore from a backup also "
+        "accept --force",
         seed);
 }

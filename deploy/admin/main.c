@@ -73,6 +73,8 @@ static const struct command {
      "exit with 0 if this node, or the one at URL, can serve clients"},
     {"doctor", "", doctor_run, &doctor_program,
      "check the machine, node and cluster, and name each problem's remedy"},
+    {"bootstrap", "", bootstrap_run, &bootstrap_program,
+     "create an empty cluster on a node that has bootstrap: false"},
     {"restore", "FILE|DIR", restore_run, &restore_program,
      "create a new cluster from a backup, etcd (--follow) or damaged data (--salvage)"},
     {"recover", "", recover_run, &recover_program,

@@ -84,6 +84,18 @@ const struct config_program restore_program = {
     .shown_settings = "--node-id --data-dir --raft-addr --seeds",
 };
 
+const struct config_program bootstrap_program = {
+    .name = "conure-launch bootstrap",
+    .purpose =
+        "Creates an empty cluster for nodes that have bootstrap: false, such as those of an "
+        "autoscaling\ngroup. This node becomes its only member, and must be stopped. Refuses "
+        "if the node has data,\nor if its seeds lead to a cluster.",
+    .operands = "",
+    .has_late_flags = true,
+    .finds_node = true,
+    .shown_settings = "--node-id --data-dir --raft-addr --seeds",
+};
+
 struct restored {
     unsigned long long index, term, keys;
     char time[32]; /* of the last write; empty: unknown */
@@ -201,12 +213,33 @@ static int check_seeds(const struct config *config, struct error *error)
     return founder_check_rivals(&own, error);
 }
 
+/* A node that has only waited for a cluster leaves an empty store. Any other file is kept. */
+static void remove_unused_files(const struct config *config)
+{
+    static const char empty[] = "index=0 term=0 keys=0 damaged=0";
+    char survey[OFFLINE_OUTPUT_BYTES];
+    if (file_is_present(DATADIR_RAFT_PATH "/hard_state"))
+        return;
+    if (file_is_present(DATADIR_TREE_PATH) &&
+        (offline_run(offline_task(config, KIND_STORAGED, ".", "--survey", nullptr), survey) ||
+         strncmp(survey, empty, strlen(empty)) != 0))
+        return;
+    (void)unlink(DATADIR_SEEDS_PATH);
+    if (rmdir(DATADIR_RAFT_PATH) < 0 && errno != ENOENT)
+        return;
+    (void)unlink(DATADIR_TREE_PATH);
+    (void)unlink(DATADIR_BACKUP_NAME_PATH);
+    (void)rmdir(DATADIR_STORE_PATH);
+}
+
 static int enter(const struct config *config, struct error *error)
 {
     int lock_fd; /* closed when the process ends */
     int code = datadir_enter(config->data_dir, error);
     if (!code)
         code = datadir_lock("launch", LAUNCH_LOCK_WAIT_MS, &lock_fd, error);
+    if (!code)
+        remove_unused_files(config);
     if (!code && staging_has_data())
         code = error_set(error, -EEXIST,
                          "%s already contains the data of a node: nothing was changed. Move the "
@@ -374,4 +407,37 @@ int restore_run(const struct config *config, int words_count, char **words)
     int exit_code = is_list ? list_moments(config, path) : restore(config, path);
     free(path);
     return exit_code;
+}
+
+/* Refuses wherever an empty first seed would not create the cluster either. */
+static int check_bootstrap(const struct config *config, struct error *error)
+{
+    struct formation_own own = {.config = config, .origin = ORIGIN_RESTORE, .cluster_id = ""};
+    struct reason aside;
+    int code = elsewhere_check(config, error);
+    if (code || (code = founder_check_rivals(&own, error)))
+        return code;
+    elsewhere_find_aside(config, &aside);
+    return aside.code[0] ? error_set(error, -EEXIST, "nothing was changed: %s", aside.text) : 0;
+}
+
+int bootstrap_run(const struct config *config, int words_count, char **)
+{
+    struct error error = {""};
+    if (words_count > 1)
+        return fail(EXIT_CODE_USAGE, "bootstrap: no operands are allowed");
+    int code = check_bootstrap(config, &error);
+    if (code || (code = user_become_owner(config->data_dir, &error)) ||
+        (code = enter(config, &error)))
+        return fail_with(code, &error);
+    int exit_code = begin_cluster(config, &(struct restored){}, 1);
+    if (exit_code) {
+        staging_abandon();
+        return exit_code;
+    }
+    code = staging_commit(&error);
+    if (code)
+        return fail_with(code, &error);
+    puts("Created an empty cluster. Start this node; the others then join it.");
+    return EXIT_CODE_OK;
 }

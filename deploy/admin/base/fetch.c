@@ -99,6 +99,9 @@ static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
     long os_code = 0;
     (void)curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &os_code);
     ret->is_closed = code == CURLE_COULDNT_CONNECT && os_code == ECONNREFUSED;
+    ret->is_dropped = code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR ||
+                      code == CURLE_SEND_ERROR ||
+                      (code == CURLE_SSL_CONNECT_ERROR && !scheme_mistake(ret->reason));
     ret->has_timed_out = code == CURLE_OPERATION_TIMEDOUT;
     if (!code)
         (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);

@@ -16,6 +16,7 @@ struct fetched {
     time_t date;                   /* the clock of the other machine; 0: unknown */
     double took_s;                 /* until the answer */
     bool is_closed;                /* the machine responds, but nothing listens on the port */
+    bool is_dropped;               /* the connection was accepted, and closed without a response */
     bool has_timed_out;
 };
 

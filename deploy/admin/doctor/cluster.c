@@ -227,6 +227,11 @@ static void check_seed(const struct config *config, const char *url)
         finding_ok("the seed %s answers", url);
     else if (fetched_has_reason(&answer, reason_needs_https))
         report_seed(url, sentence_needs_https);
+    else if (!config->bootstrap && answer.is_dropped)
+        finding_problem("autoscaling.md#if-no-node-is-ready",
+                        "the seed %s closes each connection, as a load balancer does while no "
+                        "node is ready: %s",
+                        url, answer.reason);
     else
         report_seed(url, answer.status ? "another program responds" : answer.reason);
     check_clock(url, &answer);

@@ -149,6 +149,8 @@ static void print_client(const struct advice *advice)
     printf("\nGive kube-apiserver the files of a client's folder:\n"
            "  --etcd-cafile=ca.pem --etcd-certfile=client.pem --etcd-keyfile=client.key\n"
            "  --etcd-servers");
+    if (!roster_count_nodes(roster))
+        printf("=URL_OF_THE_LOAD_BALANCER");
     for (unsigned i = 0; i < roster->count; i++)
         if (roster->entries[i].host[0]) {
             printf("%s", separator);
@@ -229,7 +231,10 @@ static void print_copy(const struct advice *advice)
 {
     const struct roster *roster = &advice->folders->roster;
     const struct roster_entry *node = first_node(advice, true);
-    if (is_local(advice)) {
+    if (!node) {
+        printf("\nGive new machines of the group the new %s/admin, and replace each machine.\n",
+               advice->directory);
+    } else if (is_local(advice)) {
         printf("\nNodes that run from their folders in %s use the new files without a restart.\n"
                "If a node runs as the service, copy its files, for example:\n"
                "  sudo install -o conuredb -m 600 %s/%s/tls/* /etc/conuredb/tls/\n",
@@ -252,9 +257,17 @@ static void print_copy(const struct advice *advice)
 void advice_created(const struct advice *advice)
 {
     const char *directory = advice->directory;
-    printf("Created %s/admin and a folder for each node:\n", directory);
+    unsigned nodes = roster_count_nodes(&advice->folders->roster);
+    printf("Created %s/admin%s\n", directory, nodes ? " and a folder for each node:" : ".");
     print_new(advice);
     print_start(advice);
+    if (!nodes)
+        printf("\nOn each machine, create the folder of its node from a copy of %s/admin:\n"
+               "  conure-launch init %s --add NAME=HOST\n",
+               directory, directory);
+    if (advice->folders->roster.balancer.host[0])
+        printf("\nThe nodes wait for a cluster. To create it, stop one node, run this there, and "
+               "start it again:\n  conure-launch bootstrap --config FILE\n");
     printf("\nOnce all nodes run:\n"
            "  conure-repl --settings %s/admin/shell.yaml put greeting hello\n"
            "To omit the flag, set CONURE_SETTINGS to that file.\n",
@@ -266,7 +279,7 @@ void advice_created(const struct advice *advice)
         "Do not import ca.pem into a browser: anyone with the key could then imitate any site.\n",
         directory);
     print_expiry(advice);
-    if (roster_count_nodes(&advice->folders->roster) < 3)
+    if (nodes && nodes < 3)
         printf("A cluster needs three nodes to tolerate a failure.\n");
 }
 
@@ -291,9 +304,10 @@ void advice_replaced(const struct advice *advice)
     printf("\nSettings that you have added only on the old host are missing: add them to the new "
            "folder.");
     if (roster_awaits_restore(&advice->folders->roster))
-        printf("\nAll nodes are replaced, so they have bootstrap: false. Before you start them, "
-               "run\nconure-launch restore on one. For an empty cluster, set it to true on the "
-               "first.");
+        printf(
+            "\nAll nodes are replaced, so they have bootstrap: false. Before you start them, "
+            "run\nconure-launch restore on one. For an empty cluster, run conure-launch bootstrap "
+            "instead.");
     printf("\nStop the old node first, and start the new one without its data.");
     print_not_revoked();
 }

@@ -95,9 +95,10 @@ void folders_add_certificate(struct folders *folders, const struct roster_entry 
 static void append_urls(const struct roster *roster, const char *key, struct buffer *into)
 {
     const char *separator = "";
+    bool is_group = roster->balancer.host[0];
+    const struct roster_entry *first = is_group ? &roster->balancer : roster->entries;
     buffer_printf(into, "%s: [", key);
-    for (const struct roster_entry *node = roster->entries; node < roster->entries + roster->count;
-         node++) {
+    for (auto node = first; node < first + (is_group ? 1 : roster->count); node++) {
         if (!node->host[0])
             continue;
         buffer_printf(into, "%s\"https://", separator);
@@ -137,7 +138,7 @@ void folders_format_config(const struct roster *roster, const struct roster_entr
     if (roster->has_etcd)
         append_address("etcd_addr", clients_host, node->ports[ROSTER_ETCD], into);
     append_urls(roster, "seeds", into);
-    if (roster_awaits_restore(roster))
+    if (roster->balancer.host[0] || roster_awaits_restore(roster))
         buffer_printf(into, "bootstrap: false\n");
     buffer_printf(into, "bootstrap_quorum: all\n\n"
                         "cluster_key_file: \"{config_dir}/secrets/cluster.key\"\n"

@@ -33,6 +33,10 @@ static const char usage[] =
     "                 create DIR/NAME, a certificate with only the permissions of the token NAME,\n"
     "                 on both ports and also beside a --client; implies --mtls\n"
     "  --name HOST    another name in the certificate of each node, such as a load balancer's\n"
+    "  --balancer HOST[:PORT]\n"
+    "                 for an autoscaling group: nodes and the shell find the cluster only through\n"
+    "                 this load balancer (default port 8081), and no node creates it by itself;\n"
+    "                 needs no NAME=HOST, because each machine adds itself with --add\n"
     "  --days N       validity of the certificates (default 730)\n"
     "  --help         show this help\n\n"
     "Later, one of these changes DIR. It needs DIR/admin, and keeps the previous files in "
@@ -172,7 +176,7 @@ static const struct action {
     int (*write)(struct folders *folders, struct error *error);
     advice_fn *advise;
 } actions[] = {
-    {NULL, "emclnd", roster_add_node, create, advice_created},
+    {NULL, "emclnbd", roster_add_node, create, advice_created},
     {"add", "cld", roster_add_node, add, advice_added},
     {"replace", "d", roster_replace_node, replace, advice_replaced},
     {"remove", "", roster_remove, forget, advice_removed},
@@ -197,6 +201,7 @@ static const struct option flags[] = {
     {"client", required_argument, NULL, 'c'},
     {"limited-client", required_argument, NULL, 'l'},
     {"name", required_argument, NULL, 'n'},
+    {"balancer", required_argument, nullptr, 'b'},
     {"days", required_argument, NULL, 'd'},
     {NULL, 0, NULL, 0},
 };
@@ -208,7 +213,7 @@ struct command_line {
     struct given {
         const struct option *flag;
         const char *value;
-    } * options; /* ends with a NULL flag */
+    } *options; /* ends with a NULL flag */
 };
 
 static int read_flags(struct command_line *line, int count, char **words, struct error *error)
@@ -275,6 +280,8 @@ static int apply_line(const struct command_line *line, struct folders *folders, 
                 (letter == 'c' ? roster_add_client : roster_add_name)(roster, given->value, error);
         if (letter == 'l')
             code = roster_add_limited(roster, given->value, error);
+        if (letter == 'b')
+            code = roster_set_balancer(roster, given->value, error);
         if (letter == 'd' && (!text_read_number(given->value, strlen(given->value), &days) ||
                               !days || days > INIT_CA_DAYS))
             code = error_set(error, -EINVAL, "--days: invalid value \"%s\": use 1 to %d",

@@ -14,6 +14,8 @@
 
 #define HOST_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789-_."
 
+static constexpr uint16_t DEFAULT_HTTP_PORT = 8081;
+
 /* ---- hosts ---- */
 
 static int family_of(const char *host)
@@ -95,7 +97,7 @@ static int fail_unknown(const struct roster *roster, const char *what, const cha
 
 static int add(struct roster *roster, const char *text, size_t length, struct error *error)
 {
-    struct roster_entry entry = {.ports = {8081, 7001, 2379}, .is_new = true};
+    struct roster_entry entry = {.ports = {DEFAULT_HTTP_PORT, 7001, 2379}, .is_new = true};
     char name[sizeof(entry.name) + 1];
     snprintf(name, sizeof(name), "%.*s", (int)length, text);
     if (config_parse_node_id(name, entry.name, NULL) || !isalnum((unsigned char)name[0]))
@@ -186,18 +188,33 @@ bool roster_needs_trust(const struct roster *roster)
 
 int roster_add_name(struct roster *roster, const char *host, struct error *error)
 {
-    if (roster->names_count == LIMIT_HTTP_HOSTS_MAX)
-        return error_set(error, -EINVAL, "--name: at most %u are allowed", LIMIT_HTTP_HOSTS_MAX);
-    if (!parse_host(host, strlen(host), roster->names[roster->names_count]))
+    char name[LIMIT_HOST_BYTES_MAX];
+    if (!parse_host(host, strlen(host), name))
         return error_set(error, -EINVAL,
                          "--name: invalid value \"%.300s\": use one host name or address, "
                          "without a port",
                          host);
-    bool is_known = false;
     for (unsigned i = 0; i < roster->names_count; i++)
-        is_known |= !strcmp(roster->names[i], roster->names[roster->names_count]);
-    roster->names_count += !is_known;
+        if (!strcmp(roster->names[i], name))
+            return 0;
+    if (roster->names_count == LIMIT_HTTP_HOSTS_MAX)
+        return error_set(error, -EINVAL, "--name: at most %u are allowed", LIMIT_HTTP_HOSTS_MAX);
+    strcpy(roster->names[roster->names_count++], name);
     return 0;
+}
+
+int roster_set_balancer(struct roster *roster, const char *text, struct error *error)
+{
+    struct roster_entry *balancer = &roster->balancer;
+    if (balancer->host[0])
+        return error_set(error, -EINVAL, "--balancer is given twice");
+    balancer->ports[ROSTER_HTTP] = DEFAULT_HTTP_PORT;
+    if (!parse_place(text, balancer) || balancer->ports[ROSTER_RAFT])
+        return error_set(error, -EINVAL,
+                         "--balancer: invalid value \"%.300s\": use HOST or HOST:PORT, such as "
+                         "10.0.0.5:8081",
+                         text);
+    return roster_add_name(roster, balancer->host, error);
 }
 
 int roster_remove(struct roster *roster, const char *name, struct error *error)
@@ -252,7 +269,7 @@ int roster_check(const struct roster *roster, struct error *error)
     const struct roster_entry *end = roster->entries + roster->count;
     unsigned nodes = roster_count_nodes(roster);
     int code = 0;
-    if (!nodes || nodes > LIMIT_SEEDS_MAX)
+    if ((!nodes && !roster->balancer.host[0]) || nodes > LIMIT_SEEDS_MAX)
         return error_set(error, -EINVAL, "a cluster has 1 to %u nodes, each given as NAME=HOST",
                          LIMIT_SEEDS_MAX);
     for (const struct roster_entry *a = roster->entries; a < end; a++)
@@ -276,6 +293,8 @@ static int read_line(struct roster *roster, char *line, struct error *error)
         return roster_add_limited(roster, line + 17, error);
     if (!strncmp(line, "--name=", 7))
         return roster_add_name(roster, line + 7, error);
+    if (!strncmp(line, "--balancer=", 11))
+        return roster_set_balancer(roster, line + 11, error);
     if (!strcmp(line, "--etcd"))
         roster->has_etcd = true;
     else if (!strcmp(line, "--mtls"))
@@ -316,6 +335,11 @@ void roster_format(const struct roster *roster, struct buffer *into)
         roster->has_etcd ? "--etcd\n" : "", roster->has_mtls ? "--mtls\n" : "");
     for (unsigned i = 0; i < roster->names_count; i++)
         buffer_printf(into, "--name=%s\n", roster->names[i]);
+    if (roster->balancer.host[0]) {
+        buffer_printf(into, "--balancer=");
+        roster_append_address(into, roster->balancer.host, roster->balancer.ports[ROSTER_HTTP]);
+        buffer_printf(into, "\n");
+    }
     for (unsigned i = 0; i < roster->count; i++) {
         const struct roster_entry *entry = &roster->entries[i];
         if (!entry->host[0]) {

@@ -26,7 +26,8 @@ struct roster {
     unsigned count;
     char names[LIMIT_HTTP_HOSTS_MAX][LIMIT_HOST_BYTES_MAX]; /* in the certificate of each node */
     unsigned names_count;
-    unsigned replaced_count; /* the nodes that this command has replaced */
+    struct roster_entry balancer; /* the only seed and server, unless its host is empty */
+    unsigned replaced_count;      /* the nodes that this command has replaced */
     bool has_etcd, has_mtls;
 };
 
@@ -39,6 +40,8 @@ int roster_replace_node(struct roster *roster, const char *text, struct error *e
 int roster_add_client(struct roster *roster, const char *name, struct error *error);
 int roster_add_limited(struct roster *roster, const char *name, struct error *error);
 int roster_add_name(struct roster *roster, const char *host, struct error *error);
+/* `text` is HOST[:PORT]. */
+int roster_set_balancer(struct roster *roster, const char *text, struct error *error);
 int roster_remove(struct roster *roster, const char *name, struct error *error);
 /* Checks that the nodes can form a cluster. */
 int roster_check(const struct roster *roster, struct error *error);

@@ -167,7 +167,7 @@ class Site:
             self.hosts.pop(name).destroy()
 
     def renew(self, names):
-        self.destroy(names)
+        self.destroy([name for name in names if name in self.hosts])
         self.hosts.update({name: hosts.Host(self.folder, name, self.archive) for name in names})
 
     def isolate(self, names):

@@ -149,6 +149,19 @@ class Files(Case):
             self.assertEqual("conure-launch restore" in self.init("--replace", *names), waits)
             self.assertEqual("\nbootstrap: false\n" in (self.cluster / "n1/conuredb.yaml").read_text(), waits)
 
+    def test_group_knows_only_its_balancer(self):
+        for place in "10.0.0.5:0", "10.0.0.5:1:2", "https://lb", "":
+            self.refuse(f"cluster --balancer={place}", "--balancer: invalid value")
+        self.refuse("cluster --balancer=a --balancer=b", "--balancer is given twice")
+        self.assertIn("conure-launch bootstrap", self.init("--balancer", "[fd00::5]:443", "--client", "kube"))
+        for words in ["--new-ca"], ["--renew"], ["--drop-old-ca"], ["--add", "a=10.0.0.1"], ["--add", "b=10.0.0.2"]:
+            self.assertNotIn("Set these lines", self.init(*words))
+        config = (self.cluster / "b/conuredb.yaml").read_text()
+        self.assertIn('seeds: ["https://[fd00::5]:443"]\nbootstrap: false\n', config)
+        self.assertIn('server: ["https://[fd00::5]:443"]\n', (self.admin / "shell.yaml").read_text())
+        self.assertIn("does match", self.run_program("openssl", "x509", "-noout", "-checkip", "fd00::5",
+                                                     "-in", "cluster/b/tls/node.pem"))
+
     def test_trust_begins_with_the_first_client_and_ends_with_the_last(self):
         self.init(*THREE, "--etcd", "--mtls")
         self.assertIn(f"{TRUST}  # on n3", self.init("--add", "--client", "a", "--client", "b"))

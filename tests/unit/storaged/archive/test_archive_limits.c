@@ -17,7 +17,7 @@ static int begin_another_backup(void)
 {
     struct archive_disk disk = {.backup_dir = BACKUP, .node_id = "node1"};
     struct error error;
-    (void)unlink(ARCHIVE_NAME_PATH);
+    (void)unlink(DATADIR_BACKUP_NAME_PATH);
     int code = archive_disk_open(&disk, &error);
     archive_disk_close(&disk);
     return code;
