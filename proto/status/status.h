@@ -32,12 +32,13 @@ enum raft_state { RAFT_STATE_FOLLOWER = 1, RAFT_STATE_CANDIDATE = 2, RAFT_STATE_
 /* etcdctl pads ids with spaces to 16 hex digits. Scripts do not expect that, so each id has this bit. */
 #define MEMBER_ID_BIT (1ull << 60)
 
-/* What etcd's API needs to know about a member. */
+/* What the Raft core need not know about a member. Most of it is for etcd's API. */
 struct member_traits {
     uint64_t member_id; /* random and public; 0: it is derived from the node id */
     uint16_t etcd_port; /* 0: none, or not reported yet */
     bool stays_learner; /* until a client promotes it */
     bool is_https;      /* the scheme of its peer URL, which is only displayed */
+    bool is_spare;      /* a learner without a place (raftd/members/removal.h); not in a status */
 };
 
 struct raft_server {

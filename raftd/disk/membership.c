@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-enum { FLAG_STAYS_LEARNER = 1, FLAG_HTTPS = 2, FLAG_REPLACES = 4 };
+enum { FLAG_STAYS_LEARNER = 1, FLAG_HTTPS = 2, FLAG_SPARE = 4 };
 
 static void put_traits(struct buffer *into, const struct membership *membership)
 {
@@ -11,13 +11,13 @@ static void put_traits(struct buffer *into, const struct membership *membership)
     wire_put_u8(into, (uint8_t)membership->unstarted_count);
     for (uint32_t i = 0; i < membership_total(membership); i++) {
         const struct member_traits *traits = &membership->servers[i].traits;
+        bool is_spare = traits->is_spare && !membership->servers[i].voter && i > 0;
         wire_put_u64(into, traits->member_id);
         wire_put_u16(into, traits->etcd_port);
         wire_put_u8(into, (traits->stays_learner ? FLAG_STAYS_LEARNER : 0) |
-                              (traits->is_https ? FLAG_HTTPS : 0) |
-                              (membership->replaces[i] ? FLAG_REPLACES : 0));
-        if (membership->replaces[i])
-            wire_put_u16(into, membership->replaces[i]);
+                              (traits->is_https ? FLAG_HTTPS : 0) | (is_spare ? FLAG_SPARE : 0));
+        if (is_spare)
+            wire_put_u16(into, MEMBER_AT(i) - 1);
         wire_put_text(into, i < membership->count ? membership->former_addresses[i]
                                                   : membership->servers[i].raft_address);
     }
@@ -27,11 +27,12 @@ static void put_traits(struct buffer *into, const struct membership *membership)
     into->length = start;
 }
 
-static bool get_replaces(struct wire_reader *body, struct membership *membership, uint32_t position)
+static bool get_spare(struct wire_reader *body, struct membership *membership, uint32_t position)
 {
-    member_set replaces = membership->replaces[position] = wire_get_u16(body);
-    return membership->version_min >= MEMBERSHIP_REPLACES_SINCE && position < membership->count &&
-           replaces && replaces < MEMBER_AT(position);
+    member_set earlier = wire_get_u16(body);
+    membership->servers[position].traits.is_spare = !membership->servers[position].voter;
+    return membership->version_min >= MEMBERSHIP_SPARES_SINCE && position < membership->count &&
+           earlier && earlier < MEMBER_AT(position);
 }
 
 static bool get_traits(struct wire_reader *body, struct membership *membership)
@@ -46,8 +47,8 @@ static bool get_traits(struct wire_reader *body, struct membership *membership)
         server->traits.member_id = wire_get_u64(body);
         server->traits.etcd_port = wire_get_u16(body);
         uint8_t flags = wire_get_u8(body);
-        if (flags & ~(FLAG_STAYS_LEARNER | FLAG_HTTPS | FLAG_REPLACES) ||
-            (flags & FLAG_REPLACES && !get_replaces(body, membership, i)))
+        if (flags & ~(FLAG_STAYS_LEARNER | FLAG_HTTPS | FLAG_SPARE) ||
+            (flags & FLAG_SPARE && !get_spare(body, membership, i)))
             return false;
         server->traits.stays_learner = flags & FLAG_STAYS_LEARNER;
         server->traits.is_https = flags & FLAG_HTTPS;
@@ -158,44 +159,12 @@ void membership_grow(struct membership *membership)
     membership->former_addresses[membership->count++][0] = '\0';
 }
 
-uint32_t membership_replacement(const struct membership *membership, uint32_t position)
-{
-    uint32_t found = membership->count;
-    for (uint32_t i = 0; i < membership->count; i++) {
-        if (!(membership->replaces[i] & MEMBER_AT(position)))
-            continue;
-        if (membership->servers[i].voter)
-            return i;
-        found = i;
-    }
-    return found;
-}
-
-/* The later members move down by one position, and so do their bits. */
-static void remove_from_sets(struct membership *membership, uint32_t position)
-{
-    uint32_t replacement = membership_replacement(membership, position);
-    unsigned earlier = MEMBER_AT(position) - 1u, voters = 0;
-    for (uint32_t i = 0; i < membership->count; i++)
-        if (membership->servers[i].voter)
-            voters |= MEMBER_AT(i);
-    if (replacement < membership->count && membership->servers[position].voter)
-        membership->replaces[replacement] &= (member_set)~voters;
-    for (uint32_t i = position + 1; i < membership->count; i++) {
-        unsigned set = membership->replaces[i];
-        membership->replaces[i - 1] = (member_set)((set & earlier) | (set >> 1 & ~earlier));
-    }
-    membership->replaces[membership->count - 1] = 0;
-}
-
 void membership_remove(struct membership *membership, uint32_t position)
 {
-    if (position < membership->count) {
-        remove_from_sets(membership, position);
+    if (position < membership->count)
         membership->count--;
-    } else {
+    else
         membership->unstarted_count--;
-    }
     for (uint32_t i = position; i < membership_total(membership); i++) {
         membership->numbers[i] = membership->numbers[i + 1];
         membership->servers[i] = membership->servers[i + 1];

@@ -16,9 +16,10 @@
  *             once for each unstarted member
  * -      8    member id
  * -      2    etcd port
- * -      1    flags: 1 stays a learner, 2 https, 4 the next field exists
- * -      2    the members that it may replace, as a member_set; never 0, and only if version_min
- *             is at least MEMBERSHIP_REPLACES_SINCE
+ * -      1    flags: 1 stays a learner, 2 https, 4 spare; 4 only if version_min is at least
+ *             MEMBERSHIP_SPARES_SINCE, and it has no meaning for a voter
+ * -      2    only with the flag 4: earlier members that it may replace, as a member_set; never 0. Only
+ *             release 0.10 uses the value
  * -      -    former address (text); for an unstarted member, its Raft address */
 #pragma once
 
@@ -33,7 +34,7 @@ _Static_assert(LIMIT_NODE_ID_BYTES_MAX + LIMIT_ADDRESS_BYTES_MAX + LIMIT_URL_BYT
                    LIMIT_CONFIGURATION_BYTES_MAX,
                "a cluster of one always fits");
 
-#define MEMBERSHIP_REPLACES_SINCE 13u
+#define MEMBERSHIP_SPARES_SINCE 13u
 
 /* A set of started members: bit N stands for the member at position N. */
 typedef uint16_t member_set;
@@ -51,9 +52,6 @@ struct membership {
     uint32_t unstarted_count;
     /* Not empty: a client has changed the member's address, but the node still advertises this one. */
     char former_addresses[RAFT_MEMBERS_MAX][LIMIT_ADDRESS_BYTES_MAX];
-    /* For each member, those that were down when it joined, and have not answered since. It may replace
-     * one voter among them, and all learners (raftd/members/removal.h). They all have lower positions. */
-    member_set replaces[RAFT_MEMBERS_MAX];
 };
 
 void membership_encode(struct buffer *into, const struct membership *membership);
@@ -74,8 +72,5 @@ const struct raft_server *membership_server(const struct membership *membership,
 uint32_t membership_total(const struct membership *membership);
 /* Appends an empty member to the started ones. There must be space. */
 void membership_grow(struct membership *membership);
-/* The position of the member that would replace the one at `position`, or `count` if there is none.
- * It is the earliest voter that may do so, or else the latest learner, because earlier ones may have died. */
-uint32_t membership_replacement(const struct membership *membership, uint32_t position);
-/* Removes a started or unstarted member. The replacement of a voter cannot replace another voter any more. */
+/* Removes a started or unstarted member. */
 void membership_remove(struct membership *membership, uint32_t position);

@@ -65,7 +65,7 @@ void changes_end(struct changes *changes, uint16_t status, const char *format, .
         log_replacement(changes, status, reason);
     else if (status == PROTO_STATUS_OK) /* after a failure, the leader decides again */
         logger_info("member_removed", "node_id=%s reason=\"%s\"", changes->server.id,
-                    changes->removal_reason);
+                    changes->decided.reason);
 }
 
 static void changes_on_deadline(void *context)
@@ -144,9 +144,10 @@ uint32_t changes_position_of_id(const struct membership *membership, const char 
     return position;
 }
 
-enum raft_outcome changes_propose_checked(struct changes *changes, const struct membership *changed)
+enum raft_outcome changes_propose_checked(struct changes *changes, const struct membership *changed,
+                                          member_set needed)
 {
-    enum quorum_verdict verdict = quorum_check_run(&changes->request_check, changed);
+    enum quorum_verdict verdict = quorum_check_run(&changes->request_check, changed, needed);
     if (verdict == QUORUM_KEPT)
         return consensus_propose_members(changes->options.consensus, changed);
     if (verdict == QUORUM_LOST) {
@@ -159,10 +160,10 @@ enum raft_outcome changes_propose_checked(struct changes *changes, const struct 
 
 /* ---- editing and removing members ---- */
 
-static bool has_caught_up(const struct consensus *consensus, const struct progress *progress)
+bool changes_has_caught_up(const struct changes *changes, const struct progress *progress)
 {
-    const struct raft *raft = consensus_raft(consensus);
-    const struct log *log = consensus_log(consensus);
+    const struct raft *raft = consensus_raft(changes->options.consensus);
+    const struct log *log = consensus_log(changes->options.consensus);
     return progress->state == PROGRESS_REPLICATE &&
            progress->silence_ms < raft->timing.election_ms &&
            progress->match + CHANGES_LAG_ENTRIES_MAX >= raft->terms.last_index &&
@@ -176,8 +177,18 @@ static bool is_in_sync(const struct changes *changes, uint32_t position)
     const struct raft *raft = consensus_raft(changes->options.consensus);
     const struct progress *progress = &raft->progress[position];
     return position < raft->configuration.members_count &&
-           has_caught_up(changes->options.consensus, progress) &&
+           changes_has_caught_up(changes, progress) &&
            progress->match >= raft->commit_index - raft->commit_index / 10;
+}
+
+/* Returns the spare that takes the place of the removed member, or an empty set. */
+static member_set give_place(const struct changes *changes, struct membership *changed)
+{
+    uint32_t heir = membership_find(changed, changes->has_caller ? 0 : changes->decided.heir);
+    if (heir == changed->count)
+        return 0;
+    changed->servers[heir].traits.is_spare = false;
+    return MEMBER_AT(heir);
 }
 
 /* An invalid edit must not end the possibility of a downgrade, so the version is required last. */
@@ -199,8 +210,10 @@ static enum raft_outcome propose_edited(struct changes *changes)
     uint16_t status = problem ? PROTO_STATUS_REFUSED : changes_require(changes, &head);
     if (status)
         changes_end(changes, status, "%s", problem ? problem : "");
-    return status || !changes_is_committed(changes) ? RAFT_NOT_READY
-                                                    : changes_propose_checked(changes, &changed);
+    if (status || !changes_is_committed(changes))
+        return RAFT_NOT_READY;
+    member_set heir = give_place(changes, &changed);
+    return changes_propose_checked(changes, &changed, heir);
 }
 
 /* In a later term, the entry may have been replaced. But a member that is gone was removed. */
@@ -233,12 +246,13 @@ void changes_remove(struct changes *changes, const struct bus_route *route, cons
     changes_edit(changes, route, &edit);
 }
 
-void changes_remove_because(struct changes *changes, const char *id, const char *reason)
+void changes_remove_decided(struct changes *changes, const struct removal *removal)
 {
-    if (!changes_begin(changes, NULL, CHANGE_EDIT))
+    const struct membership *membership = consensus_membership(changes->options.consensus);
+    if (!changes_begin(changes, nullptr, CHANGE_EDIT))
         return;
-    changes->edit = edits_removal_of(consensus_membership(changes->options.consensus), id);
-    changes->removal_reason = reason;
+    changes->edit = edits_removal_of(membership, membership->servers[removal->position].id);
+    changes->decided = *removal;
     loop_again(changes->options.loop); /* changes_flush may have run in this turn already */
 }
 
@@ -415,7 +429,7 @@ static bool postpone_unproven(struct changes *changes, struct membership *change
                    LIMIT_ADDRESS_BYTES_MAX);
         }
     if (membership_is_same(&proven, changed) ||
-        quorum_check_run(&changes->address_check, changed) == QUORUM_KEPT)
+        quorum_check_run(&changes->address_check, changed, 0) == QUORUM_KEPT)
         return true;
     addresses_retry(&changes->addresses);
     *changed = proven;
@@ -458,16 +472,16 @@ static bool promote_learner(struct changes *changes)
     for (uint32_t i = 0; i < membership->count; i++) {
         const struct progress *progress = raft_progress(raft, membership->numbers[i]);
         if (membership->servers[i].voter || membership->servers[i].traits.stays_learner ||
-            !progress || !has_caught_up(consensus, progress))
+            !progress || !changes_has_caught_up(changes, progress) ||
+            dead_members_delay_vote(changes, i))
             continue;
         struct membership changed = *membership;
         changed.servers[i].voter = true;
-        if (quorum_check_run(&changes->promotion_check, &changed) != QUORUM_KEPT)
+        if (quorum_check_run(&changes->promotion_check, &changed,
+                             dead_members_needed_for_vote(changes, i)) != QUORUM_KEPT)
             continue;
         logger_info("promoted", "node_id=%s", changed.servers[i].id);
         (void)consensus_propose_members(consensus, &changed);
-        /* A dead voter must be removed soon: until then, the quorum needs the new voter. */
-        changes->replace_ms = 0;
         return true;
     }
     return false;

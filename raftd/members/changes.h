@@ -6,7 +6,8 @@
  * then learners that have caught up.
  *
  *   JOIN      INVITING -> WANTED -> PROPOSED (as a learner); answered when the node is a voter,
- *                                               or a learner that must stay one
+ *                                               a learner that must stay one, or a spare that has
+ *                                               caught up and waits for a place (removal.h)
  *   REMOVE, MEMBER_EDIT   WANTED -> PROPOSED; answered when the change is committed
  *   TRANSFER                        PROPOSED; answered when the other node is the leader
  *   RESET_CLOCK                     PROPOSED; answered when the new time is committed
@@ -17,7 +18,7 @@
  * If leadership is lost, or the deadline passes, after a change was proposed, its outcome is
  * unknown. Before that, nothing was done. A JOIN that waits for its learner ends with an unknown
  * outcome when a REMOVE or TRANSFER is requested, because the learner may never answer. The leader
- * promotes learners that have caught up in any case, unless they must stay learners (edits.h).
+ * promotes learners that have caught up in any case, unless they must stay learners (edits.h) or wait.
  *
  * A command that a release has added may only be in the log if every member can apply it. So the
  * configuration before it contains the version that each member needs at least
@@ -32,6 +33,7 @@
 #include "proto/raft/members.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/health/health.h"
+#include "raftd/members/removal.h"
 #include "raftd/peers/peers.h"
 
 /* A snapshot may take longer. Then the node continues as a learner. */
@@ -69,9 +71,9 @@ void changes_edit(struct changes *changes, const struct bus_route *route,
 void changes_reset_clock(struct changes *changes, const struct bus_route *route);
 void changes_transfer(struct changes *changes, const struct bus_route *route, const char *id);
 
-/* The leader's own decision. Nothing happens during another change. `reason` is logged after the
- * removal, so it must stay valid until then. */
-void changes_remove_because(struct changes *changes, const char *id, const char *reason);
+/* Carries out the leader's own decision REMOVAL_REMOVE, and logs its reason afterwards. Nothing happens
+ * during another change. */
+void changes_remove_decided(struct changes *changes, const struct removal *removal);
 
 /* This node is inviting another one. Meanwhile it must not accept an invitation itself: if two
  * nodes invited each other, both would leave their clusters. */

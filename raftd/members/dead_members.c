@@ -1,7 +1,4 @@
-/* Keeps membership.replaces up to date, and removes the dead members that removal.h chooses.
- *
- * The leader keeps these records also without remove_dead_after. So the setting may differ between the
- * nodes for a while, and it also applies to members that were replaced before it was set. */
+/* Carries out the rule of remove_dead_after, which removal.h explains. */
 #include "raftd/members/private.h"
 
 #include "common/logger.h"
@@ -9,71 +6,74 @@
 
 #include <string.h>
 
-/* After an election, the silence of each member begins at 0, so only a reply shows that it runs. */
-static bool is_answering(const struct changes *changes, uint32_t position)
-{
-    const struct raft *raft = consensus_raft(changes->options.consensus);
-    const struct progress *progress = &raft->progress[position];
-    bool has_replied = progress->match || progress->round;
-    return progress->member == raft->self ||
-           (has_replied && !changes_is_silent(changes, progress) &&
-            peers_counters(changes->options.peers, progress->member).is_connected);
-}
+typedef bool member_test(const struct changes *changes, const struct progress *progress);
 
-static bool is_dead(const struct changes *changes, uint32_t position)
-{
-    const struct progress *progress =
-        &consensus_raft(changes->options.consensus)->progress[position];
-    return changes->options.remove_dead_after_ms && changes_is_silent(changes, progress) &&
-           progress->silence_ms >= changes->options.remove_dead_after_ms;
-}
-
-static member_set members_where(const struct changes *changes,
-                                bool (*holds)(const struct changes *, uint32_t))
+static member_set members_where(const struct changes *changes, member_test *holds)
 {
     member_set set = 0;
     for (uint32_t i = 0; i < consensus_membership(changes->options.consensus)->count; i++)
-        if (holds(changes, i))
+        if (holds(changes, &consensus_raft(changes->options.consensus)->progress[i]))
             set |= MEMBER_AT(i);
     return set;
 }
 
-static bool is_replaceable(const struct changes *changes, uint32_t position)
+/* After an election, the silence of each member begins at 0, so only a reply shows that it runs. */
+static bool is_answering(const struct changes *changes, const struct progress *progress)
+{
+    bool has_replied = progress->match || progress->round;
+    return progress->member == consensus_raft(changes->options.consensus)->self ||
+           (has_replied && !changes_is_silent(changes, progress) &&
+            peers_counters(changes->options.peers, progress->member).is_connected);
+}
+
+static bool is_dead(const struct changes *changes, const struct progress *progress)
+{
+    return changes_is_silent(changes, progress) &&
+           progress->silence_ms >= changes->options.remove_dead_after_ms;
+}
+
+member_set dead_members_gone(const struct changes *changes)
 {
     const struct membership *membership = consensus_membership(changes->options.consensus);
-    return membership->version_min >= MEMBERSHIP_REPLACES_SINCE &&
-           !membership->servers[position].traits.stays_learner && !is_answering(changes, position);
+    member_set gone = 0;
+    for (uint32_t i = 0; i < membership->count && changes->options.remove_dead_after_ms; i++)
+        if (!membership->servers[i].traits.stays_learner &&
+            !is_answering(changes, &consensus_raft(changes->options.consensus)->progress[i]))
+            gone |= MEMBER_AT(i);
+    return gone;
 }
 
-member_set dead_members_replaceable(const struct changes *changes)
+member_set dead_members_needed_for_vote(const struct changes *changes, uint32_t position)
 {
-    return members_where(changes, is_replaceable);
+    const struct membership *membership = consensus_membership(changes->options.consensus);
+    return changes->options.remove_dead_after_ms && membership->servers[position].traits.is_spare
+               ? removal_holders(membership)
+               : 0;
 }
 
-/* Returns true if it has proposed a change. */
-static bool forget_returned(struct changes *changes)
+bool dead_members_delay_vote(const struct changes *changes, uint32_t position)
 {
-    struct membership changed = *consensus_membership(changes->options.consensus);
-    member_set answering = members_where(changes, is_answering), returned = 0;
-    for (uint32_t i = 0; i < changed.count; i++) {
-        returned |= changed.replaces[i] & answering;
-        changed.replaces[i] &= (member_set)~answering;
-    }
-    return returned && consensus_propose_members(changes->options.consensus, &changed) == RAFT_DONE;
+    return dead_members_needed_for_vote(changes, position) &
+           members_where(changes, changes_is_silent);
 }
 
 bool dead_members_flush(struct changes *changes)
 {
     const struct membership *membership = consensus_membership(changes->options.consensus);
+    if (!changes->options.remove_dead_after_ms)
+        return false;
+    struct contacts contacts = {.dead = members_where(changes, is_dead),
+                                .caught_up = members_where(changes, changes_has_caught_up)};
+    for (uint32_t i = 0; i < membership->count; i++)
+        contacts.reached_ms[i] =
+            peers_counters(changes->options.peers, membership->numbers[i]).reached_ms;
     struct removal removal;
-    if (forget_returned(changes))
-        return true;
-    removal_decide_dead(membership, members_where(changes, is_dead), &removal);
+    removal_decide_dead(membership, &contacts, &removal);
     if (removal.step == REMOVAL_WAIT && strcmp(removal.reason, changes->dead.reason) != 0)
         logger_warning("removal_waits", "reason=\"%s\"", removal.reason);
     changes->dead = removal;
     if (removal.step != REMOVAL_REMOVE)
         return false;
-    changes_remove_because(changes, membership->servers[removal.position].id, changes->dead.reason);
+    changes_remove_decided(changes, &changes->dead);
     return true;
 }

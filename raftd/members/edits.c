@@ -130,7 +130,7 @@ const char *edits_join_error(const struct membership *membership, uint32_t posit
 }
 
 bool edits_join(struct membership *membership, uint32_t position, uint64_t number,
-                const struct raft_server *node, member_set down)
+                const struct raft_server *node)
 {
     struct raft_server server = *node;
     bool is_known = position < membership->count;
@@ -149,7 +149,8 @@ bool edits_join(struct membership *membership, uint32_t position, uint64_t numbe
     }
     if (!is_known) {
         membership_grow(membership);
-        membership->replaces[position] = down;
+        server.traits.is_spare =
+            !server.traits.stays_learner && membership->version_min >= MEMBERSHIP_SPARES_SINCE;
     }
     membership->numbers[position] = number;
     membership->servers[position] = server;

@@ -27,7 +27,7 @@ const char *edits_apply(struct membership *membership, const struct member_edit 
 const char *edits_join_error(const struct membership *membership, uint32_t position,
                              const char *raft_address, member_set gone);
 /* Puts the node at that position. A new node takes the traits of the unstarted member at its address,
- * or else those of the member that it replaces. A node with a new id may later replace a member in `down`.
+ * or else those of the member that it replaces. A node with a new id is a spare (removal.h).
  * Returns false if there is no space. */
 bool edits_join(struct membership *membership, uint32_t position, uint64_t number,
-                const struct raft_server *node, member_set down);
+                const struct raft_server *node);

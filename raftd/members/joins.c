@@ -26,14 +26,13 @@ enum raft_outcome joins_propose(struct changes *changes)
     uint32_t position = changes_position_of_id(&changed, changes->server.id);
     bool is_same = position < changed.count && changed.numbers[position] == changes->number;
     if ((position < changed.count && !is_same && !may_replace(changes, position)) ||
-        !edits_join(&changed, position, changes->number, &changes->server,
-                    dead_members_replaceable(changes)))
+        !edits_join(&changed, position, changes->number, &changes->server))
         return RAFT_REFUSED;
     if (membership_is_same(&changed, consensus_membership(changes->options.consensus)))
         return RAFT_DONE; /* nothing has changed */
     if (is_same) /* it has just answered at its new address, and the voters stay the same */
         return consensus_propose_members(changes->options.consensus, &changed);
-    return changes_propose_checked(changes, &changed);
+    return changes_propose_checked(changes, &changed, 0);
 }
 
 static void changes_on_invited(void *context, const struct invited *invited)
@@ -138,7 +137,7 @@ void changes_join(struct changes *changes, const struct bus_route *route, const 
         return;
     uint32_t position = changes_position_of_id(membership, join->id);
     /* A new machine may get the address of the dead one that it replaces. */
-    member_set gone = changes->options.remove_dead_after_ms ? dead_members_replaceable(changes) : 0;
+    member_set gone = dead_members_gone(changes);
     const char *problem = edits_join_error(membership, position, join->raft_address, gone);
     changes->number = 0;
     changes->server = (struct raft_server){.voter = false};
@@ -184,8 +183,14 @@ bool changes_is_inviting(const struct changes *changes)
 
 bool joins_is_done(const struct changes *changes)
 {
-    const struct raft_server *server =
-        membership_server(consensus_membership(changes->options.consensus), changes->number);
-    return server && (server->voter || server->traits.stays_learner) &&
-           changes_is_committed(changes);
+    const struct membership *membership = consensus_membership(changes->options.consensus);
+    uint32_t position = membership_find(membership, changes->number);
+    if (position == membership->count || !changes_is_committed(changes))
+        return false;
+    const struct raft_server *server = &membership->servers[position];
+    const struct progress *progress =
+        &consensus_raft(changes->options.consensus)->progress[position];
+    return server->voter || server->traits.stays_learner ||
+           (consensus_is_leader(changes->options.consensus) &&
+            changes_has_caught_up(changes, progress) && dead_members_delay_vote(changes, position));
 }

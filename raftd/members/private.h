@@ -27,7 +27,7 @@ struct changes {
     uint64_t replace_ms;   /* the time of the next search for members to replace */
     uint32_t replace_next; /* the position where it begins */
     char replace_reason[MEMBERS_REASON_BYTES_MAX]; /* why the last one was not replaced */
-    const char *removal_reason;                    /* of a removal without a caller */
+    struct removal decided;                        /* a removal without a caller */
     struct removal dead;                           /* the last decision about dead members */
 };
 
@@ -39,19 +39,24 @@ void changes_answer(struct changes *changes, const struct bus_route *route, uint
 __attribute__((format(printf, 3, 4))) void changes_end(struct changes *changes, uint16_t status,
                                                        const char *format, ...);
 bool changes_is_silent(const struct changes *changes, const struct progress *progress);
+bool changes_has_caught_up(const struct changes *changes, const struct progress *progress);
 /* Returns true if the change can begin. Otherwise the request has been answered. `route` is NULL if
  * the leader acts on its own. */
 bool changes_begin(struct changes *changes, const struct bus_route *route, enum change_kind kind);
 uint32_t changes_position_of_id(const struct membership *membership, const char *id);
 /* Proposes the configuration of the current change. RAFT_NOT_READY: the quorum check is pending, or
- * it has failed and the change has ended. */
-enum raft_outcome changes_propose_checked(struct changes *changes,
-                                          const struct membership *changed);
+ * it has failed and the change has ended. `needed` is for quorum_check_run. */
+enum raft_outcome changes_propose_checked(struct changes *changes, const struct membership *changed,
+                                          member_set needed);
 
 /* ---- dead_members.c ---- */
 
-/* The members that a node which joins now may replace. */
-member_set dead_members_replaceable(const struct changes *changes);
+/* The members whose address a new node may have. */
+member_set dead_members_gone(const struct changes *changes);
+/* The members that must answer before the learner at this position gets a vote. */
+member_set dead_members_needed_for_vote(const struct changes *changes, uint32_t position);
+/* Whether one of these members is silent. */
+bool dead_members_delay_vote(const struct changes *changes, uint32_t position);
 /* Call while a change can begin. Returns true if it has begun one. */
 bool dead_members_flush(struct changes *changes);
 

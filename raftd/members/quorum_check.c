@@ -30,9 +30,10 @@ static void explain(struct quorum_check *check, const char *const *missing, uint
     buffer_free(&names);
 }
 
-enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct membership *changed)
+enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct membership *changed,
+                                     member_set needed)
 {
-    const char *missing[RAFT_MEMBERS_MAX];
+    const char *missing[RAFT_MEMBERS_MAX], *missing_needed = nullptr;
     uint32_t voters = 0, count = 0;
     uint64_t heartbeat_ms = consensus_raft(check->consensus)->timing.heartbeat_ms;
     uint64_t now_us = clock_monotonic_us(), limit_us = QUORUM_CHECK_MS_MAX(heartbeat_ms) * 1000;
@@ -41,17 +42,26 @@ enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct me
         check->since_us = now_us;
     for (uint32_t i = 0; i < changed->count; i++) {
         const struct raft_server *server = &changed->servers[i];
+        bool is_needed = needed & MEMBER_AT(i);
         voters += server->voter;
-        if (server->voter && !is_reachable(check, changed->numbers[i], server->raft_address) &&
-            !is_reachable(check, changed->numbers[i], changed->former_addresses[i]))
+        if ((!server->voter && !is_needed) ||
+            is_reachable(check, changed->numbers[i], server->raft_address) ||
+            is_reachable(check, changed->numbers[i], changed->former_addresses[i]))
+            continue;
+        if (is_needed)
+            missing_needed = server->id;
+        else
             missing[count++] = server->id;
     }
-    bool is_kept = !count || voters - count >= quorum_of(voters);
+    bool is_kept = !missing_needed && (!count || voters - count >= quorum_of(voters));
     if (!is_kept && now_us - check->since_us < limit_us)
         return QUORUM_PENDING;
     check->since_us = 0;
     if (is_kept)
         return QUORUM_KEPT;
-    explain(check, missing, count, voters);
+    if (missing_needed)
+        snprintf(check->reason, sizeof(check->reason), "%s does not answer", missing_needed);
+    else
+        explain(check, missing, count, voters);
     return QUORUM_LOST;
 }

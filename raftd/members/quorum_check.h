@@ -24,5 +24,7 @@ struct quorum_check {
     char reason[MEMBERS_REASON_BYTES_MAX]; /* after QUORUM_LOST; names the missing voters */
 };
 
-/* Call at each turn end while the result is QUORUM_PENDING. */
-enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct membership *changed);
+/* Call at each turn end while the result is QUORUM_PENDING. The members of `changed` in `needed` must be
+ * reachable, too, even if they are learners or there is a quorum without them. */
+enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct membership *changed,
+                                     member_set needed);

@@ -63,39 +63,66 @@ void removal_decide(const struct member_list *list, const struct membership *mem
     } else {
         ret_removal->step = unlisted == none ? REMOVAL_TRANSFER : REMOVAL_REMOVE;
         ret_removal->position = unlisted == none ? successor : unlisted;
+        snprintf(ret_removal->reason, sizeof(ret_removal->reason), "members_file does not list it");
     }
 }
 
-static bool is_replaced(const struct membership *membership, uint32_t position)
+member_set removal_holders(const struct membership *membership)
 {
-    uint32_t replacement = membership_replacement(membership, position);
-    return replacement < membership->count &&
-           (membership->servers[replacement].voter || !membership->servers[position].voter);
+    member_set holders = 0;
+    for (uint32_t i = 0; i < membership->count; i++)
+        if (!membership->servers[i].traits.is_spare && !membership->servers[i].traits.stays_learner)
+            holders |= MEMBER_AT(i);
+    return holders;
 }
 
-/* Earlier members come first: a dead member may itself be the replacement of an earlier one. */
-void removal_decide_dead(const struct membership *membership, member_set dead,
+/* Returns `count` if the set is empty. */
+static uint32_t silent_longest(const struct membership *membership, const struct contacts *contacts,
+                               member_set set)
+{
+    uint32_t found = membership->count;
+    for (uint32_t i = 0; i < membership->count; i++)
+        if (set & MEMBER_AT(i) &&
+            (found == membership->count || contacts->reached_ms[i] < contacts->reached_ms[found]))
+            found = i;
+    return found;
+}
+
+void removal_decide_dead(const struct membership *membership, const struct contacts *contacts,
                          struct removal *ret_removal)
 {
+    const uint32_t none = membership->count;
+    uint32_t holder =
+        silent_longest(membership, contacts, contacts->dead & removal_holders(membership));
+    uint32_t unreplaced = holder;
     *ret_removal = (struct removal){.step = REMOVAL_NONE};
     for (uint32_t i = 0; i < membership->count; i++) {
-        const char *id = membership->servers[i].id;
-        if (!(dead & MEMBER_AT(i)) || membership->servers[i].traits.stays_learner)
+        const struct raft_server *spare = &membership->servers[i];
+        bool is_dead = contacts->dead & MEMBER_AT(i);
+        if (!spare->traits.is_spare)
             continue;
-        if (is_replaced(membership, i)) {
-            *ret_removal = (struct removal){.step = REMOVAL_REMOVE, .position = i};
+        if (holder != none && contacts->caught_up & MEMBER_AT(i)) {
+            *ret_removal = (struct removal){REMOVAL_REMOVE, holder, membership->numbers[i]};
             snprintf(ret_removal->reason, sizeof(ret_removal->reason),
-                     "it was silent for remove_dead_after, and a new node has replaced it");
+                     "it was silent for remove_dead_after, and %s takes its place", spare->id);
             return;
         }
-        ret_removal->step = REMOVAL_WAIT;
-        snprintf(ret_removal->reason, sizeof(ret_removal->reason),
-                 "%s has been silent for remove_dead_after, but %s; if it will not return, you can "
-                 "run conure-repl remove %s",
-                 id,
-                 membership->version_min < MEMBERSHIP_REPLACES_SINCE
-                     ? "this setting needs finish-upgrade, which needs all members"
-                     : "no node has joined during its silence and caught up",
-                 id);
+        if (is_dead && i + 1 < membership->count) {
+            *ret_removal = (struct removal){REMOVAL_REMOVE, i};
+            snprintf(ret_removal->reason, sizeof(ret_removal->reason),
+                     "it was silent for remove_dead_after before it could vote, and a later node "
+                     "has joined");
+            return;
+        }
+        if (is_dead && unreplaced == none)
+            unreplaced = i;
     }
+    if (unreplaced == none)
+        return;
+    ret_removal->step = REMOVAL_WAIT;
+    snprintf(
+        ret_removal->reason, sizeof(ret_removal->reason),
+        "%s has been silent for remove_dead_after, but no new node is ready to take its place; "
+        "if none will come, you can run conure-repl remove %s",
+        membership->servers[unreplaced].id, membership->servers[unreplaced].id);
 }

@@ -11,19 +11,20 @@
  *
  * Members that do not answer are removed first, because this makes the quorum safer, and the leader last.
  *
- * 2. The member is dead, and another one has replaced it. dead_members.c carries out this decision.
+ * 2. The member is dead, and a new node takes its place. dead_members.c carries out this decision.
  *
- * Silence alone proves nothing: if the leader removed each member that a partition hides, a cluster would
- * shrink until one disk had the only copy. So a voter is removed only if
+ * Each voter holds a place, and keeps it while it copies the data to a new disk. A node that joins under a
+ * new id is a spare: a learner without a place. With remove_dead_after, there is one rule:
  *
- *   - it has been silent for remove_dead_after, as the current leader has measured; and
- *   - a member has joined during this silence, has become a voter, and has replaced no other member.
+ *   A spare that has caught up gets a new place if all holders of a place answer. Otherwise it waits, and
+ *   takes the place of the holder that has been silent longest, once that is remove_dead_after.
  *
- * A node that has died while it copied the data has no vote, so any later join suffices to remove it.
+ * So the number of places never falls, and silence alone removes nobody. If it did, a cluster would shrink
+ * until one disk had the only copy. The entry that removes the dead member gives its place to the spare, and
+ * the next entry gives the vote. In the other order, three voters would become four, of which one is dead,
+ * and a failure of the new node would end the quorum.
  *
- * The cluster thus keeps at least the voters that it had when the silence began. The configuration
- * records which voters were down when a member joined (membership.replaces), so this knowledge survives
- * elections and restarts. The entry that removes a member also uses up its replacement. */
+ * Like any learner that may become a voter, a spare is not ready. A spare that is silent for remove_dead_after is removed as soon as a later node has joined. */
 #pragma once
 
 #include "common/config/members_file.h"
@@ -39,13 +40,14 @@ enum removal_step {
     REMOVAL_NONE,     /* all members are listed, or there is no list; no voter is dead */
     REMOVAL_WAIT,     /* see `reason` */
     REMOVAL_INVALID,  /* no voter would remain; see `reason` */
-    REMOVAL_REMOVE,   /* remove the member at `position` */
+    REMOVAL_REMOVE,   /* remove the member at `position`, for `reason` */
     REMOVAL_TRANSFER, /* only the leader is not listed: make the member at `position` the leader */
 };
 
 struct removal {
     enum removal_step step;
     uint32_t position;
+    uint64_t heir; /* the number of the spare that takes the removed member's place; 0: none */
     char reason[320];
 };
 
@@ -54,7 +56,17 @@ bool removal_is_wanted(const struct member_list *list, const struct membership *
 /* `answers` has one element for each started member, also for the leader, whose number is `leader`. */
 void removal_decide(const struct member_list *list, const struct membership *membership,
                     uint64_t leader, const enum list_answer *answers, struct removal *ret_removal);
-/* `dead` contains the members that have been silent for remove_dead_after. The step is REMOVAL_NONE,
- * REMOVAL_WAIT or REMOVAL_REMOVE, and the last one has a reason, too. */
-void removal_decide_dead(const struct membership *membership, member_set dead,
+
+/* What the leader knows about the members. */
+struct contacts {
+    member_set dead; /* silent for remove_dead_after, as the current leader has measured */
+    member_set caught_up;
+    /* When this node last reached each one. Unlike the silence, this is older than the election. */
+    uint64_t reached_ms[RAFT_MEMBERS_MAX];
+};
+
+/* The holders of a place. */
+member_set removal_holders(const struct membership *membership);
+/* The step is REMOVAL_NONE, REMOVAL_WAIT or REMOVAL_REMOVE. */
+void removal_decide_dead(const struct membership *membership, const struct contacts *contacts,
                          struct removal *ret_removal);

@@ -67,7 +67,8 @@ void scaling_answer(const struct member_list *list, const struct bus_route *rout
 static void log_decision(struct scaling *scaling, const struct removal *removal)
 {
     bool is_invalid = removal->step == REMOVAL_INVALID;
-    if (removal->reason[0] && strcmp(removal->reason, scaling->logged.reason) != 0)
+    if ((is_invalid || removal->step == REMOVAL_WAIT) &&
+        strcmp(removal->reason, scaling->logged.reason) != 0)
         logger_event(is_invalid ? LOGGER_ERROR : LOGGER_WARNING,
                      is_invalid ? "members_file_invalid" : "removal_waits", "reason=\"%s\"",
                      removal->reason);
@@ -88,8 +89,7 @@ static void end_round(struct scaling *scaling)
     removal_decide(&round->list, membership, raft->self, round->answers, &removal);
     log_decision(scaling, &removal);
     if (removal.step == REMOVAL_REMOVE)
-        changes_remove_because(scaling->options.changes, membership->servers[removal.position].id,
-                               "members_file does not list it");
+        changes_remove_decided(scaling->options.changes, &removal);
     else if (removal.step == REMOVAL_TRANSFER && !raft->transfer_to &&
              consensus_transfer(consensus, membership->numbers[removal.position]) == RAFT_DONE)
         logger_info("leadership_transferred", "reason=\"members_file does not list this node\"");

@@ -141,6 +141,8 @@ static void tick(void *context)
         peer_ping(peer);
         peer_watch_address(peer, now_ms);
         peer_log_absence(peer, now_ms);
+        if (peer_is_up(peer, CONTROL))
+            peer->counters.reached_ms = now_ms;
         if (peers_is_calling(peers, peer->number))
             peer->called_ms = now_ms;
         if (!peer->is_member && now_ms - peer->called_ms > PEERS_UNLISTED_MS_MAX) {

@@ -216,6 +216,7 @@ struct peers_counters {
     bool is_down; /* its address has refused the last connection, so no process listens there */
     uint64_t messages_sent, messages_dropped, entries_sent, bytes_unsent, connects;
     uint64_t round_trip_us;              /* of the last PING */
+    uint64_t reached_ms;                 /* when it was last connected; 0: never */
     uint64_t bytes_sent, bytes_received; /* of messages, without replies */
 };
 /* Zeros for an unknown number. */

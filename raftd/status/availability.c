@@ -9,6 +9,7 @@
 #include "proto/contracts/revisions.h"
 #include "proto/message.h"
 #include "raftd/core/quorum.h"
+#include "raftd/members/removal.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -175,6 +176,22 @@ static bool has_applied_join(struct availability *availability, bool is_voter)
     return true;
 }
 
+/* A spare is not ready until it votes, because a group replaces its next machine when this one is ready. */
+static void explain_learner(const struct availability *availability, const struct raft_server *own,
+                            struct reason *reason)
+{
+    const struct membership *membership = consensus_membership(availability->options.consensus);
+    bool may_wait =
+        own && own->traits.is_spare && availability->options.config->remove_dead_after_ms;
+    for (uint32_t i = 0; may_wait && i < membership->count; i++)
+        if (removal_holders(membership) & MEMBER_AT(i) &&
+            !peers_counters(*availability->options.peers, membership->numbers[i]).is_connected) {
+            reason_set(reason, BECAUSE(awaits_place), membership->servers[i].id);
+            return;
+        }
+    reason_set(reason, BECAUSE(learning));
+}
+
 static void decide(struct availability *availability, struct availability_state *state)
 {
     const struct consensus *consensus = availability->options.consensus;
@@ -201,7 +218,7 @@ static void decide(struct availability *availability, struct availability_state 
     } else if (!own || (!own->voter && !own->traits.stays_learner) ||
                !has_applied_join(availability, own->voter)) {
         state->kind = AVAILABILITY_LEARNING;
-        reason_set(&state->reason, BECAUSE(learning));
+        explain_learner(availability, own, &state->reason);
     } else {
         state->kind = AVAILABILITY_MEMBER;
         explain_member(availability, &state->reason);

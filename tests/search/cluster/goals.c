@@ -30,6 +30,7 @@ static struct {
     {"short disturbances"},
     {"a dead member that is replaced"},
     {"a dead member that returns in time"},
+    {"a replacement that fails"},
     /* Clients of gRPC: */
     {"many gRPC calls on one connection"},
     {"a gRPC call that is cancelled"},

@@ -1,12 +1,13 @@
 /* Machines die, and others with new node ids take their place, as in an autoscaling group with remove_dead_after.
  *
- * The cluster shrinks to three voters first, so that the other machines can be the replacements. A dead member
- * keeps its disk, and may return. The cluster must never have fewer voters than before a death, must serve after
- * each death, and must not keep a member that was replaced. */
+ * Most drills need three voters, so that the other machines can be the replacements. A dead member keeps its disk,
+ * and may return. The cluster must not shrink, must serve after each death, and must not keep a member that was
+ * replaced. margins.h checks each configuration. */
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/faults.h"
 #include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/machine/network.h"
+#include "tests/search/cluster/margins.h"
 #include "tests/search/cluster/operator.h"
 #include "tests/search/cluster/plan.h"
 
@@ -18,14 +19,14 @@
 #define OUTAGE_US (2 * plan.dead_us + 2 * plan.election_us)
 
 static struct client *admin;
-static bool is_spare[NODES_MAX]; /* it has no power, and is no member */
+static bool is_unused[NODES_MAX]; /* it has no power, and is no member */
 static unsigned voters_min;
 
 /* ---- the members ---- */
 
 struct members {
     unsigned count, voters;
-    bool has_id; /* as a voter */
+    bool has_id, has_vote;
 };
 
 /* Waits until the leader answers. */
@@ -45,24 +46,34 @@ static struct members ask_for_members(const char *id)
         bool is_voter = !strcmp(json_get_text(server, "suffrage"), "voter");
         members.count++;
         members.voters += is_voter;
-        members.has_id |= is_voter && !strcmp(json_get_text(server, "id"), id);
+        members.has_id |= !strcmp(json_get_text(server, "id"), id);
+        members.has_vote |= is_voter && !strcmp(json_get_text(server, "id"), id);
     }
-    REQUIRE(members.voters >= voters_min, "the cluster has shrunk to %s", body_of(admin));
+    /* A learner gets its vote just after the removal of the member that it replaces. */
+    REQUIRE(members.count >= voters_min && members.voters + 1 >= voters_min,
+            "the cluster has shrunk to %s", body_of(admin));
     return members;
 }
 
-static void await_vote(const char *id, bool is_wanted)
+static void await_vote(const char *id)
+{
+    for (uint64_t until_us = now_us + RECOVERY_US + plan.dead_us; !ask_for_members(id).has_vote;
+         pause_us(POLL_US))
+        REQUIRE(now_us < until_us, "%s does not become a voter", id);
+}
+
+static void await_member(const char *id, bool is_wanted)
 {
     for (uint64_t until_us = now_us + RECOVERY_US + plan.dead_us;
          ask_for_members(id).has_id != is_wanted; pause_us(POLL_US))
         REQUIRE(now_us < until_us, "%s %s", id,
-                is_wanted ? "does not become a voter" : "stays after its replacement");
+                is_wanted ? "does not join" : "stays after its replacement");
 }
 
 static void expect_vote_for(const char *id, uint64_t us)
 {
     for (uint64_t until_us = now_us + us; now_us < until_us; pause_us(4 * POLL_US))
-        REQUIRE(ask_for_members(id).has_id, "%s is removed without a replacement", id);
+        REQUIRE(ask_for_members(id).has_vote, "%s is removed without a replacement", id);
 }
 
 static void await_write(void)
@@ -81,10 +92,10 @@ static void await_ready(struct node *node)
         REQUIRE(now_us < until_us, "%s does not become ready", node->id);
 }
 
-static struct node *choose(bool spare)
+static struct node *choose(bool unused)
 {
-    struct node *node = !spare && one_in(2) ? latest_leader : random_node();
-    while (is_spare[node->number] != spare)
+    struct node *node = !unused && one_in(2) ? latest_leader : random_node();
+    while (is_unused[node->number] != unused)
         node = random_node();
     return node;
 }
@@ -100,6 +111,7 @@ static void set_down(struct death death, bool is_down)
 {
     unsigned own = death.node->number, step = is_down ? 1 : -1u;
     trace("story", "%s is %s", death.node->id, is_down ? "down" : "back");
+    margins_note_down(death.node, false);
     if (!death.is_partition)
         (is_down ? node_cut_power : node_restore_power)(death.node);
     for (unsigned i = 0; i < plan.nodes && death.is_partition; i++) {
@@ -115,6 +127,7 @@ static struct death kill_member(struct node *node, bool is_partition)
     set_down(death, true);
     faults_count++;
     pause_us(2 * plan.election_us);
+    margins_note_down(node, true);
     await_write();
     return death;
 }
@@ -125,25 +138,28 @@ static void start_with_new_id(struct node *node)
     static unsigned count;
     snprintf(node->id, sizeof(node->id), "new%u", ++count);
     trace("story", "n%u starts as %s", node->number, node->id);
-    is_spare[node->number] = false;
+    is_unused[node->number] = false;
     node_replace_disk(node);
     node_restore_power(node);
+    margins_note_new_disk(node);
 }
 
 static void retire(struct node *node)
 {
     node_cut_power(node);
-    is_spare[node->number] = true;
+    is_unused[node->number] = true;
 }
 
 static void remove_by_hand(struct node *node)
 {
+    margins_are_checked = false;
     for (uint64_t until_us = now_us + RECOVERY_US; ask_for_members(node->id).has_id;
          pause_us(POLL_US)) {
         REQUIRE(now_us < until_us, "%s cannot be removed", node->id);
         (void)ask(admin, "200 404 409", "POST /remove\n\n{\"ID\":\"%s\"}", node->id);
     }
     await_write(); /* the removal is committed */
+    margins_are_checked = true;
     retire(node);
 }
 
@@ -173,10 +189,11 @@ static void replace_and_return_late(void)
     struct node *spare = choose(true);
     start_with_new_id(spare);
     if (one_in(2))
-        await_vote(spare->id, true);
+        await_member(spare->id, true);
     for (uint64_t i = random_below(3); i; i--)
         change_leader();
-    await_vote(death.node->id, false);
+    await_member(death.node->id, false);
+    await_vote(spare->id);
     await_write();
     set_down(death, false);
     pause_us(random_below(3 * plan.election_us));
@@ -192,16 +209,38 @@ static void replace_at_same_address(void)
     start_with_new_id(death.node);
     if (one_in(2))
         change_leader();
-    await_vote(old.id, false);
+    await_member(old.id, false);
+    await_vote(death.node->id);
 }
 
-/* The member returns at about the time of its removal. If it was in time, it has no replacement any more. */
+/* The first new node dies after it has joined, has got its place, or has got its vote. */
+static void replace_twice(void)
+{
+    struct node *dead = kill_member(choose(false), false).node, *first = choose(true);
+    uint64_t until_us = now_us + RECOVERY_US + plan.dead_us;
+    start_with_new_id(first);
+    for (uint64_t i = 1 + random_below(3); i && now_us < until_us; i--)
+        wait_on(&members_proposed, until_us);
+    pause_us(one_in(2) ? 0 : random_scale(1, plan.dead_us));
+    struct node old_dead = *dead, old_first = *kill_member(first, false).node;
+    pause_us(one_in(2) ? 0 : OUTAGE_US);
+    await_write();
+    struct node *second = one_in(2) ? first : dead;
+    is_unused[first->number] = is_unused[dead->number] = true;
+    start_with_new_id(second);
+    await_vote(second->id);
+    await_member(old_dead.id, false);
+    await_member(old_first.id, false);
+    goal_reach("a replacement that fails");
+}
+
+/* The member returns at about the time of its removal. If it was in time, the new node is a further voter. */
 static void replace_and_return(bool is_delayed)
 {
     struct death death = kill_member(choose(false), one_in(2));
     struct node *node = death.node, *spare = choose(true);
     start_with_new_id(spare);
-    await_vote(spare->id, true);
+    await_member(spare->id, true);
     if (is_delayed && one_in(2))
         change_leader();
     pause_us(is_delayed ? random_scale(MS, plan.dead_us) : 0);
@@ -209,7 +248,7 @@ static void replace_and_return(bool is_delayed)
     for (uint64_t until_us = now_us + RECOVERY_US;
          ask_for_members(node->id).has_id && !operator_finds_ready(node); pause_us(POLL_US))
         REQUIRE(now_us < until_us, "%s is a member, but does not become ready", node->id);
-    pause_us(2 * SECOND + 2 * plan.election_us); /* the leader records the return */
+    await_vote(spare->id);
     if (ask_for_members(node->id).has_id) {
         death = kill_member(node, one_in(2));
         expect_vote_for(node->id, OUTAGE_US);
@@ -229,34 +268,52 @@ static void replace_and_return_at_once(void)
     replace_and_return(false);
 }
 
-/* These two need five voters, of which one is down already. A member that gets a new disk replaces no other one. */
+/* The next two need five voters, of which one is down already. A member that gets a new disk replaces no other one. */
 static void replace_other_disk(struct node *node, const struct node *dead)
 {
-    voters_min--; /* it is a learner until it has the data again */
     node_replace_disk(node);
+    margins_note_new_disk(node);
     await_ready(node);
-    voters_min++;
     expect_vote_for(dead->id, OUTAGE_US);
 }
 
-/* A new node replaces either of two dead members, but not both. */
-static void replace_two_in_turn(struct node *first, struct node *second)
+/* A new node replaces the member that has been dead longer, even if the other one was the leader. */
+static void replace_two_in_turn(struct node *later, struct node *earlier)
 {
+    struct node old_later = *kill_member(later, false).node, old_earlier = *earlier;
+    start_with_new_id(later);
+    await_vote(later->id);
+    REQUIRE(!ask_for_members(old_earlier.id).has_id, "%s stays, but has been silent longest",
+            old_earlier.id);
+    change_leader();
+    expect_vote_for(old_later.id, OUTAGE_US);
+    start_with_new_id(earlier);
+    await_member(old_later.id, false);
+    await_vote(earlier->id);
+}
+
+/* Five voters. Either new node may catch up first. */
+static void replace_two_at_once(void)
+{
+    struct node *first = choose(false), *second = &nodes[(first->number + 1) % plan.nodes];
     struct node old_first = *kill_member(first, false).node, old_second = *second;
     start_with_new_id(first);
-    await_vote(first->id, true);
-    change_leader();
-    expect_vote_for(first->id, OUTAGE_US); /* each response is checked for voters_min */
+    kill_member(second, false);
     start_with_new_id(second);
-    await_vote(old_first.id, false);
-    await_vote(old_second.id, false);
+    await_member(old_first.id, false);
+    await_member(old_second.id, false);
+    await_vote(first->id);
+    await_vote(second->id);
 }
 
 static void await_healthy_voters(unsigned count)
 {
-    for (struct node *node = nodes; node < nodes + plan.nodes; node++)
-        if (!is_spare[node->number])
-            await_ready(node);
+    for (struct node *node = nodes; node < nodes + plan.nodes; node++) {
+        if (is_unused[node->number])
+            continue;
+        await_vote(node->id);
+        await_ready(node);
+    }
     pause_us(plan.election_us);
     struct members members = ask_for_members("");
     REQUIRE(members.count == count && members.voters == count, "the members are %s",
@@ -265,18 +322,26 @@ static void await_healthy_voters(unsigned count)
 
 void replacements_run(void)
 {
-    static void (*const drills[])(void) = {outage_alone, replace_and_return_late,
-                                           replace_at_same_address, replace_and_return_early,
-                                           replace_and_return_at_once};
+    static void (*const drills[])(void) = {outage_alone,
+                                           replace_and_return_late,
+                                           replace_at_same_address,
+                                           replace_and_return_early,
+                                           replace_and_return_at_once,
+                                           replace_twice};
     admin = client_new("operator");
     admin->is_admin = true;
     voters_min = plan.nodes;
+    margins_are_checked = true;
     if (plan.nodes == 5) {
         struct node *dead = kill_member(choose(false), false).node;
         replace_other_disk(&nodes[(dead->number + 1) % plan.nodes], dead);
-        replace_two_in_turn(&nodes[(dead->number + 1 + random_below(4)) % plan.nodes], dead);
+        replace_two_in_turn(latest_leader, dead);
         await_healthy_voters(plan.nodes);
+        replace_two_at_once();
+    } else {
+        replace_at_same_address(); /* with an even number of voters */
     }
+    await_healthy_voters(plan.nodes);
     voters_min = VOTERS;
     for (unsigned i = VOTERS; i < plan.nodes; i++)
         remove_by_hand(choose(false));
@@ -287,4 +352,5 @@ void replacements_run(void)
     for (unsigned i = VOTERS; i < plan.nodes; i++)
         start_with_new_id(choose(true));
     await_healthy_voters(plan.nodes);
+    margins_are_checked = false;
 }

@@ -1,9 +1,10 @@
-/* Reports the degraded modes of raftd. */
+/* Reports the degraded modes of raftd, and the configurations that it proposes. */
 #include "proto/commands/key_budget.h"
 #include "raftd/peers/private.h"
 #include "raftd/raftd.h"
 #include "tests/search/cluster/degraded.h"
 #include "tests/search/cluster/goals.h"
+#include "tests/search/cluster/margins.h"
 #include "tests/search/cluster/witness.h"
 
 static const char *mode_of_peer(const struct peer *peer)
@@ -35,4 +36,15 @@ WRAP(void, raftd_flush, struct raftd *raftd)
 {
     __real_raftd_flush(raftd);
     degraded_note(mode_of(raftd));
+    margins_note_number(consensus_identity(raftd->consensus)->number);
+}
+
+WRAP(enum raft_outcome, consensus_propose_members, struct consensus *consensus,
+     const struct membership *membership)
+{
+    struct raft_configuration before = consensus_raft(consensus)->configuration;
+    enum raft_outcome outcome = __real_consensus_propose_members(consensus, membership);
+    if (outcome == RAFT_DONE)
+        margins_check(&before, &consensus_raft(consensus)->configuration);
+    return outcome;
 }

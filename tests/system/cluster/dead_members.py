@@ -9,7 +9,7 @@ import threading
 import unittest
 
 from support.lib.cluster import Cluster, one_host
-from support.lib.node import output_of
+from support.lib.node import output_of, request
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 
@@ -77,11 +77,18 @@ class Group(unittest.TestCase):
         self.running.append(node)
         return node
 
-    def test_five_machines_are_replaced_in_turn_under_load(self):
+    def test_five_machines_are_replaced_under_load_and_two_replacements_fail(self):
         self.begin(remove_dead_after="1s")
         writers = [Writer(self.cluster, f"w{i}/") for i in range(2)]
         for turn in range(5):
             dead = self.kill(self.follower() if turn % 2 else self.leader())
+            if turn in (1, 2):
+                failed = self.add()
+                failed.spawn()
+                wait_for("the join", lambda: any(id.startswith(failed.name) for id in self.members()))
+                self.kill(failed)
+                for writer in writers:
+                    writer.await_write()
             new = self.add()
             if turn == 3:  # as a cloud may reuse an address
                 new.raft = dead.raft
@@ -99,20 +106,37 @@ class Group(unittest.TestCase):
                                  writer.written)
         print(f"{sum(len(writer.written) for writer in writers)} writes, none failed or lost")
 
+    def test_new_node_has_no_vote_while_a_member_is_silent(self):
+        self.begin(remove_dead_after="1h")
+        dead = self.kill(self.follower())
+        voters = sorted(node.name for node in self.cluster.nodes)
+        new = self.add().spawn()
+        self.await_log(f'action=join id="{new.name}" status=200')
+        self.assertEqual(self.members(), sorted([*voters, new.name + "?"]))
+        reason = f"no vote while {dead.name} is unreachable".encode()
+        new.wait_until("the reason", lambda: reason in request(new.http, "GET /readyz")[1])
+        self.assertFalse(new.is_ready())
+        self.kill(new)
+        self.leader().shell("put", "key", "value")
+        self.running += [new, dead]
+        new.spawn()
+        dead.start()
+        self.await_members()
+
     def test_member_without_a_replacement_stays(self):
         """The first new node joins while all members run, so it replaces none."""
         self.begin(remove_dead_after="1s")
         self.add().start()
         self.await_members()
         dead = self.kill(self.cluster.nodes[1])
-        self.await_log(f"{dead.name} has been silent for remove_dead_after, but no node has joined")
+        self.await_log(f"{dead.name} has been silent for remove_dead_after, but no new node is ready")
         self.await_members(dead)
         self.add().start()
         self.await_members()
         dead.spawn()
         dead.wait_until("it knows of its removal", lambda: dead.status()["membership"] == "removed")
 
-    def test_setting_is_off_by_default_and_applies_to_earlier_joins(self):
+    def test_setting_is_off_by_default(self):
         self.begin()
         dead = self.kill(self.follower())
         new = self.add()
@@ -123,13 +147,6 @@ class Group(unittest.TestCase):
         new.raft = own_address
         new.start()
         self.await_members(dead)
-        for node in self.running:
-            node.stop()
-            self.assertNotIn("member_removed", node.output())
-            node.settings["remove_dead_after"] = "1s"
-        for node in self.running:
-            node.spawn()
-        self.await_members()
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include "raftd/members/edits.h"
 #include "raftd/members/removal.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -71,120 +72,141 @@ START_TEST(test_removal_needs_agreement)
 }
 END_TEST
 
-/* The cluster begins with the voters a to e. The events are +x (x joins), !x (it becomes a voter), _x (it falls
- * silent), and -x (an operator removes it). After each event that is followed by a space, the leader removes all
- * that it can. */
+/* The cluster begins with the voters a to e. The events are +x (x joins), !x (it has caught up), _x (it dies),
+ * =x (it gets a new disk), and -x (an operator removes it). At each space, the leader removes all that it can, and
+ * promotes those that have a place. In the result, learners are capitals. */
 static const struct {
     const char *events, *members;
 } histories[] = {
     {"_b ", "abcde"},
     {"_b_c ", "abcde"},
-    {"_b+f ", "abcdef"},
+    {"_b+f ", "abcdeF"},
     {"_b+f !f ", "acdef"},
-    {"+f!f_b ", "abcdef"},
-    {"+f_b!f ", "abcdef"},
-    /* One new voter replaces one member. */
+    {"+f_b!f ", "acdef"},
+    /* One new node replaces one member: the one that has been silent longest. */
     {"_b_c+f!f ", "acdef"},
+    {"_c_b+f!f ", "abdef"},
     {"_b_c+f!f +g!g ", "adefg"},
     {"_b_c+f!f+g!g ", "adefg"},
-    {"_c+f!f_b+g!g ", "adefg"},
-    {"_c+f!f_b ", "abdef"},
-    /* The replacement dies, too, as a learner or as a voter. */
-    {"_b+f_f ", "abcdef"},
-    {"_b+f_f+g ", "abcdeg"},
+    {"_c+f_b+g!g !f ", "adefg"},
+    {"_c+f!f _b ", "abdef"},
+    /* It may replace a member that has joined later. */
+    {"_b+f+g!g _g!f ", "acdef"},
+    /* An even number of voters stays the same, too. */
+    {"-e_b+f!f ", "acdf"},
+    /* The new node dies, too, as a spare or as a voter. */
+    {"_b+f_f ", "abcdeF"},
+    {"_b+f_f+g ", "abcdeG"},
     {"_b+f_f+g!g ", "acdeg"},
+    {"_b+f!f_f+g!g ", "acdeg"},
     {"_b_c+f_f+g!g ", "acdeg"},
     {"_b+f_f+g_g+h_h+i !i ", "acdei"},
-    {"_b_c+f_f+g-b-f!g ", "acdeg"},
-    {"_b+f!f_f+g!g ", "acdeg"},
-    /* An operator is faster. */
-    {"_b_c+f!f-c ", "abdef"},
-    {"_b_c+f-b!f ", "acdef"},
-    {"_b+f!f-f ", "abcde"},
-    {"_d+f!f-b ", "acef"},
+    {"_b+f!f _f+g!g ", "acdeg"},
+    /* A member with a new disk keeps its place, and takes no other. */
+    {"_b=c!c ", "abcde"},
+    {"=c_c+f ", "abCdeF"},
+    {"=c_c+f!f ", "abdef"},
+    {"_b+f=f!f ", "acdef"},
 };
 
-static member_set members_named(const struct membership *membership, const char *ids)
+/* The members that have died, in this order, and those that have caught up. */
+struct story {
+    char dead[RAFT_MEMBERS_MAX + 1], caught_up[2 * RAFT_MEMBERS_MAX];
+};
+
+static uint32_t position_of(const struct membership *membership, char id)
 {
-    member_set set = 0;
-    for (uint32_t i = 0; i < membership->count; i++)
-        if (strchr(ids, membership->servers[i].id[0]))
-            set |= MEMBER_AT(i);
-    return set;
+    uint32_t i = 0;
+    while (i < membership->count && membership->servers[i].id[0] != id)
+        i++;
+    return i;
 }
 
-static void apply_event(struct membership *membership, const char *event, char *silent)
+static void apply_event(struct membership *membership, const char *event, struct story *story)
 {
+    static uint64_t number;
     struct raft_server node = {.id = {event[1]}, .raft_address = {event[1]}};
-    uint32_t position = membership_find(membership, (uint64_t)event[1]);
-    if (event[0] == '+')
-        ck_assert(edits_join(membership, position, (uint64_t)event[1], &node,
-                             members_named(membership, silent)));
+    uint32_t position = position_of(membership, event[1]);
+    if (event[0] == '+' || event[0] == '=')
+        ck_assert(edits_join(membership, position, ++number, &node));
     else if (event[0] == '!')
-        membership->servers[position].voter = true;
+        story->caught_up[strlen(story->caught_up)] = event[1];
     else if (event[0] == '_')
-        silent[strlen(silent)] = event[1];
+        story->dead[strlen(story->dead)] = event[1];
     else
         membership_remove(membership, position);
 }
 
-/* Each configuration is encoded and decoded, as a new leader would read it. */
-static void apply_events(struct membership *membership, const char *events, char *silent)
+/* Returns false if there is nothing to do. */
+static bool lead(struct membership *membership, const struct story *story)
 {
-    for (struct removal removal; *events;) {
-        struct buffer entry = {0};
-        removal_decide_dead(membership, members_named(membership, silent), &removal);
-        if (*events != ' ') {
-            apply_event(membership, events, silent);
-            events += 2;
-        } else if (removal.step == REMOVAL_REMOVE) {
-            membership_remove(membership, removal.position);
-        } else {
-            events++;
-        }
+    struct contacts contacts = {};
+    for (uint32_t i = 0; i < membership->count; i++) {
+        struct raft_server *server = &membership->servers[i];
+        const char *death = strchr(story->dead, server->id[0]);
+        contacts.reached_ms[i] = death ? (uint64_t)(death - story->dead) : 0;
+        if (death)
+            contacts.dead |= MEMBER_AT(i);
+        else if (strchr(story->caught_up, server->id[0]))
+            contacts.caught_up |= MEMBER_AT(i);
+        if (contacts.caught_up & removal_holders(membership) & MEMBER_AT(i))
+            server->voter = true;
+    }
+    struct removal removal;
+    removal_decide_dead(membership, &contacts, &removal);
+    if (removal.heir)
+        membership->servers[membership_find(membership, removal.heir)].traits.is_spare = false;
+    if (removal.step == REMOVAL_REMOVE)
+        membership_remove(membership, removal.position);
+    return removal.step == REMOVAL_REMOVE;
+}
+
+/* Each configuration is encoded and decoded, as a new leader would read it. */
+static void apply_events(struct membership *membership, const char *voters, const char *events)
+{
+    struct story story = {};
+    *membership = (struct membership){.version_min = MEMBERSHIP_SPARES_SINCE};
+    for (; *voters; voters++) {
+        apply_event(membership, (char[]){'+', *voters}, &story);
+        membership->servers[membership->count - 1].voter = true;
+    }
+    while (*events) {
+        struct buffer entry = {};
         membership_encode(&entry, membership);
         struct wire_reader reader = wire_reader_of(entry.bytes, entry.length);
         ck_assert_int_eq(membership_decode(&reader, membership), 0);
         buffer_free(&entry);
+        if (*events != ' ') {
+            apply_event(membership, events, &story);
+            events += 2;
+        } else if (!lead(membership, &story)) {
+            events++;
+        }
     }
+}
+
+static void expect_members(const char *voters, const char *events, const char *expected)
+{
+    static struct membership membership;
+    char members[RAFT_MEMBERS_MAX + 1] = "";
+    apply_events(&membership, voters, events);
+    for (uint32_t i = 0; i < membership.count; i++) {
+        const struct raft_server *server = &membership.servers[i];
+        members[i] = server->voter ? server->id[0] : (char)toupper(server->id[0]);
+    }
+    ck_assert_msg(!strcmp(members, expected), "%s leaves %s", events, members);
 }
 
 START_TEST(test_dead_member_is_removed_only_in_exchange)
 {
-    for (unsigned i = 0; i < sizeof(histories) / sizeof(*histories); i++) {
-        static struct membership membership;
-        char silent[RAFT_MEMBERS_MAX] = "", members[RAFT_MEMBERS_MAX + 1] = "";
-        membership = (struct membership){.version_min = MEMBERSHIP_REPLACES_SINCE};
-        apply_events(&membership, "+a!a+b!b+c!c+d!d+e!e", silent);
-        apply_events(&membership, histories[i].events, silent);
-        for (uint32_t k = 0; k < membership.count; k++)
-            members[k] = membership.servers[k].id[0];
-        ck_assert_msg(!strcmp(members, histories[i].members), "%s leaves %s", histories[i].events,
-                      members);
-    }
+    for (unsigned i = 0; i < sizeof(histories) / sizeof(*histories); i++)
+        expect_members("abcde", histories[i].events, histories[i].members);
 }
 END_TEST
 
 START_TEST(test_last_position_can_replace_a_member)
 {
-    static struct membership membership = {.version_min = MEMBERSHIP_REPLACES_SINCE};
-    char silent[RAFT_MEMBERS_MAX] = "";
-    apply_events(&membership, "+a!a+b!b+c!c+d!d+e!e+f!f+g!g+h!h+i!i+j!j+k!k+l!l+m!m+n!n+o!o_o+p!p ",
-                 silent);
-    ck_assert_uint_eq(membership.count, RAFT_MEMBERS_MAX - 1);
-    ck_assert_uint_eq(members_named(&membership, "o"), 0);
-}
-END_TEST
-
-START_TEST(test_unfinished_upgrade_is_named)
-{
-    static struct membership membership = {.version_min = MEMBERSHIP_REPLACES_SINCE - 1};
-    char silent[RAFT_MEMBERS_MAX] = "";
-    struct removal removal;
-    apply_events(&membership, "+a!a+b!b+c!c", silent);
-    removal_decide_dead(&membership, MEMBER_AT(1), &removal);
-    ck_assert_int_eq(removal.step, REMOVAL_WAIT);
-    ck_assert_ptr_nonnull(strstr(removal.reason, "finish-upgrade"));
+    expect_members("abcdefghijklmno", "_o+p!p ", "abcdefghijklmnp");
 }
 END_TEST
 
@@ -197,11 +219,11 @@ static int decode(const char *bytes, size_t length)
 
 START_TEST(test_encoding_of_replacements_never_changes)
 {
-    static const struct membership membership = {.count = 2,
-                                                 .numbers = {3, 4},
-                                                 .servers = {{.id = "m"}, {.id = "n"}},
-                                                 .version_min = MEMBERSHIP_REPLACES_SINCE,
-                                                 .replaces = {0, MEMBER_AT(0)}};
+    static const struct membership membership = {
+        .count = 2,
+        .numbers = {3, 4},
+        .servers = {{.id = "m"}, {.id = "n", .traits.is_spare = true}},
+        .version_min = MEMBERSHIP_SPARES_SINCE};
     char golden[] = "\2\0\0\0\3\0\0\0\0\0\0\0\0\1\0\0\0m\0\0\0\0\0\0\0\0"
                     "\4\0\0\0\0\0\0\0\0\1\0\0\0n\0\0\0\0\0\0\0\0\15\0\0"
                     "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
@@ -224,5 +246,4 @@ START_TEST(test_encoding_of_replacements_never_changes)
 END_TEST
 
 UNIT_MAIN("removal", test_removal_needs_agreement, test_dead_member_is_removed_only_in_exchange,
-          test_last_position_can_replace_a_member, test_unfinished_upgrade_is_named,
-          test_encoding_of_replacements_never_changes)
+          test_last_position_can_replace_a_member, test_encoding_of_replacements_never_changes)

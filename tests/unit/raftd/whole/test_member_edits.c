@@ -148,15 +148,21 @@ END_TEST
 
 #define DEAD_MS (10 * ELECTION_MS)
 
-/* The member 3 falls silent, and the node 4 joins two election timeouts later. */
-static void replace_third_member(uint16_t version_min)
+static void start_with_remove_dead_after(unsigned count)
 {
-    world_start(3);
+    world_start(count);
     raftd.changes->options.remove_dead_after_ms = DEAD_MS;
-    struct membership changed = *current();
-    changed.version_min = version_min;
-    ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
-    world_advance(STEP_MS);
+}
+
+static bool votes(uint64_t number)
+{
+    return membership_server(current(), number)->voter;
+}
+
+/* The member 3 falls silent, and the node 4 joins two election timeouts later. */
+static void replace_third_member(void)
+{
+    start_with_remove_dead_after(3);
     members.down = 1u << 3;
     world_advance(2 * ELECTION_MS);
     struct call *join = call_join(4);
@@ -164,28 +170,64 @@ static void replace_third_member(uint16_t version_min)
     EXPECT_OK(join);
 }
 
-START_TEST(test_dead_member_stays_for_remove_dead_after)
+START_TEST(test_spare_waits_for_remove_dead_after)
 {
-    replace_third_member(MEMBERSHIP_REPLACES_SINCE);
+    replace_third_member();
     world_advance(DEAD_MS - 4 * ELECTION_MS);
-    ck_assert_uint_eq(current()->count, 4);
+    ck_assert(votes(3) && !votes(4));
     world_advance(2 * ELECTION_MS);
     ck_assert_uint_eq(current()->count, 3);
-    ck_assert_ptr_null(membership_server(current(), 3));
+    ck_assert(votes(4));
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_spare_gets_a_new_place_if_the_member_returns)
+{
+    replace_third_member();
+    members.down = 0;
+    world_advance(2 * ELECTION_MS);
+    ck_assert(votes(3) && votes(4));
+    world_stop();
+}
+END_TEST
+
+/* A machine without power closes no connection, so only a PING shows that it has gone. */
+START_TEST(test_spare_waits_for_a_member_that_has_just_died)
+{
+    start_with_remove_dead_after(3);
+    members.down = 1u << 3;
+    (void)call_join(4);
+    world_advance(3 * ELECTION_MS);
+    ck_assert(!votes(4));
+    world_stop();
+}
+END_TEST
+
+/* The spare dies so shortly before the removal that the leader does not count it as silent yet. */
+START_TEST(test_spare_that_has_just_died_takes_no_place)
+{
+    replace_third_member();
+    world_advance(DEAD_MS - 3 * ELECTION_MS - STEP_MS);
+    ck_assert(votes(3));
+    members.down |= 1u << 4;
+    world_advance(DEAD_MS);
+    ck_assert(votes(3) && !votes(4));
+    ck_assert_uint_eq(core()->leader, core()->self);
     world_stop();
 }
 END_TEST
 
 START_TEST(test_dead_member_is_removed_while_another_node_joins)
 {
-    replace_third_member(MEMBERSHIP_REPLACES_SINCE);
+    replace_third_member();
     members.down |= 1u << 5;
     struct call *join = call_join(5);
     world_advance(DEAD_MS - 2 * ELECTION_MS);
     ck_assert_ptr_null(membership_server(current(), 3));
     ck_assert_ptr_nonnull(membership_server(current(), 5));
     ck_assert_uint_eq(join->status, PROTO_STATUS_UNKNOWN);
-    world_advance(DEAD_MS); /* the dead learner stays until the next join */
+    world_advance(DEAD_MS); /* the dead spare stays until the next join */
     ck_assert_ptr_nonnull(membership_server(current(), 5));
     (void)call_join(6);
     world_advance(2 * ELECTION_MS);
@@ -244,7 +286,9 @@ END_TEST
 
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
-          test_dead_member_stays_for_remove_dead_after,
+          test_spare_waits_for_remove_dead_after, test_spare_gets_a_new_place_if_the_member_returns,
+          test_spare_waits_for_a_member_that_has_just_died,
+          test_spare_that_has_just_died_takes_no_place,
           test_dead_member_is_removed_while_another_node_joins, test_second_voter_is_noted_durably,
           test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,
