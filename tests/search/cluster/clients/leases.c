@@ -304,7 +304,8 @@ void long_lease_round(struct client *client)
     for (uint64_t least_us = lease.ttl_us; now_us < calm_since_us(); pause_us(SECOND)) {
         if (exists && renews && one_in(8))
             (void)lease_renew(client, &lease);
-        if (!exists || ask(client, "200", "GET /leases/%lu", lease.id) != 200)
+        if (!exists ||
+            note_result(&lease, ask(client, "200 404", "GET /leases/%lu", lease.id)) != 200)
             continue;
         uint64_t left_us = (uint64_t)(json_get_number(client->json, "remaining_s", 0) * SECOND);
         check_end(&lease, now_us + left_us + 2 * MS); /* it is rounded */
