@@ -76,7 +76,7 @@ static int storaged_apply_list(struct storaged *storaged, uint64_t first_index,
 {
     uint64_t now_ms = clock_monotonic_ms(), until_ms = now_ms + LIMIT_APPLY_MS_SOFT;
     const struct pager *pager = store_pager(storaged->store);
-    uint64_t dirty_bytes_max = pager_dirty_bytes(pager) + STORE_CHECKPOINT_BYTES_MIN;
+    uint64_t dirty_bytes_max = pager_dirty_bytes(pager) + store_checkpoint_bytes(0);
     struct apply_entry entry;
     storaged->applying_ms = now_ms + APPLYING_MS;
     while (storaged->reply.length < LIMIT_APPLIED_BYTES_SOFT && clock_monotonic_ms() < until_ms &&

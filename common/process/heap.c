@@ -1,8 +1,14 @@
 #include "common/process/heap.h"
 
+#include "common/sizing.h"
+
 #include <malloc.h>
 #include <sys/param.h>
 #include <time.h>
+
+/* With little memory, what one daemon frees must be available to the others at once. So larger blocks are
+ * mappings of their own. The chunks of ranges and watches are smaller, and cost no page faults. */
+static constexpr int TIGHT_BLOCK_BYTES_MAX = 512 << 10;
 
 static struct {
     struct loop_timer timer;
@@ -32,6 +38,11 @@ void heap_trim_after_bursts(struct loop *loop)
  * mallopt(3), they would no longer grow for larger blocks. */
 void heap_keep_spare(void)
 {
+    if (sizing_is_tight()) {
+        (void)mallopt(M_MMAP_THRESHOLD, TIGHT_BLOCK_BYTES_MAX);
+        (void)mallopt(M_TRIM_THRESHOLD, HEAP_SPARE_BYTES / 2);
+        return;
+    }
     void *volatile block = malloc(HEAP_SPARE_BYTES / 2);
     free(block);
 }

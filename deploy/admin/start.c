@@ -209,7 +209,8 @@ int start_run(const struct config *config, char **argv)
     struct error error = {""};
     char programs[PATH_MAX];
     int fds[KINDS_COUNT];
-    if (start_check_files(config, &error) || capacity_check(config, &error))
+    if (start_check_files(config, &error) || capacity_check(config, &error) ||
+        kinds_check_memory(config, &error))
         config_exit(&(struct config_program){.name = "conure-launch"}, &error);
     daemon_begin("launch");
     /* Inherited by the daemons, so that they survive closing the terminal. The supervisor handles

@@ -21,8 +21,8 @@ hosts: []
 # Keys of deploy/docs/configuration.md. The chart itself sets those for names, addresses and files.
 settings:
   follower_mode: forward  # clients outside Kubernetes cannot follow a redirect to a pod
-  http_processes: 2  # the default is one for each core of the machine, at most 4
-  etcd_processes: 2
+  http_processes: 2  # the default depends on the cores and the memory limit, and is at most 4
+  etcd_processes: 2  # a memory limit must provide 64Mi for each of these processes
 
 # A Secret with `cluster.key` and `token`. Default: the chart generates NAME-auth.
 existingSecret: ""

@@ -8,11 +8,11 @@
  * work only chooses the row, so a row cannot starve its larger members. The account can be exceeded by
  * one response for each process. */
 static const struct {
-    size_t bytes_max, limit, weight;
+    size_t bytes_max, limit_24ths, weight;
 } classes[BUDGET_CLASSES] = {
-    [BUDGET_SMALL] = {HTTPD_RESPONSE_SMALL_BYTES, HTTPD_RESPONSES_BYTES_MAX, 1},
-    [BUDGET_CHUNK] = {HTTPD_RESPONSE_CHUNK_BYTES, HTTPD_RESPONSES_BYTES_MAX / 8 * 7, 3},
-    [BUDGET_LARGE] = {SIZE_MAX, HTTPD_RESPONSES_BYTES_MAX / 3 * 2, 8},
+    [BUDGET_SMALL] = {HTTPD_RESPONSE_SMALL_BYTES, 24, 1},
+    [BUDGET_CHUNK] = {HTTPD_RESPONSE_CHUNK_BYTES, 21, 3},
+    [BUDGET_LARGE] = {SIZE_MAX, 16, 8},
 };
 
 /* ---- counting ---- */
@@ -30,6 +30,11 @@ static enum budget_class class_of(size_t bytes)
     return row;
 }
 
+static size_t limit_of(enum budget_class row)
+{
+    return HTTPD_RESPONSES_BYTES_MAX * classes[row].limit_24ths / 24;
+}
+
 static size_t load_of(const struct budget_claim *claim, enum budget_class row)
 {
     return node_bytes(claim->budget) + classes[row].weight * claim->share->bytes;
@@ -39,7 +44,7 @@ bool budget_admits(const struct budget_claim *claim, size_t bytes)
 {
     enum budget_class row = class_of(bytes);
     return claim->share->bytes + bytes <= HTTPD_RESPONSE_SMALL_BYTES ||
-           load_of(claim, row) < classes[row].limit;
+           load_of(claim, row) < limit_of(row);
 }
 
 bool budget_has_spare(const struct budget_claim *claim, size_t bytes)
@@ -71,9 +76,8 @@ void budget_hold(struct budget_claim *claim, size_t *held, size_t bytes)
 /* A connection with nearly nothing on its way would wait for itself, so it is treated like a new one. */
 static bool may_reserve(const struct budget_claim *claim, size_t bytes)
 {
-    return budget_admits(claim, bytes) ||
-           (claim->share->moving <= HTTPD_RESPONSE_SMALL_BYTES &&
-            node_bytes(claim->budget) < classes[class_of(bytes)].limit);
+    return budget_admits(claim, bytes) || (claim->share->moving <= HTTPD_RESPONSE_SMALL_BYTES &&
+                                           node_bytes(claim->budget) < limit_of(class_of(bytes)));
 }
 
 void budget_release(struct budget_claim *claim)
@@ -138,7 +142,7 @@ void budget_run(struct budget *budget)
 {
     struct budget_claim *claim;
     for (unsigned i = 0; i < HTTPD_GRANTS_MAX && (claim = next_admitted(budget)); i++) {
-        void (*on_granted)(struct request * request) = claim->on_granted;
+        void (*on_granted)(struct request *request) = claim->on_granted;
         assert(on_granted);
         budget_stop_waiting(claim);
         budget_hold(claim, &claim->reserved, claim->wanted);

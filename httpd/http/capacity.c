@@ -1,6 +1,5 @@
 #include "httpd/http/capacity.h"
 
-#include "common/memory_limit.h"
 #include "httpd/http/limits.h"
 
 #include <errno.h>
@@ -23,10 +22,7 @@ int capacity_take(const struct config *config, unsigned *ret_connections_max,
                   unsigned *ret_reserve_max, struct error *error)
 {
     struct rlimit files;
-    uint64_t by_memory = memory_limit_bytes() / HTTPD_CONNECTION_MEMORY_BYTES;
-    uint64_t wanted = config->connections_max ? config->connections_max
-                                              : MIN(MAX(by_memory, HTTPD_CONNECTIONS_DEFAULT_MIN),
-                                                    LIMIT_CONNECTIONS_CAP);
+    uint64_t wanted = config->connections_max ? config->connections_max : HTTPD_CONNECTIONS_DEFAULT;
     int code = capacity_check(config, error);
     if (code)
         return code;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/limits.h"
+#include "common/sizing.h"
 #include "common/timeouts.h"
 
 /* ---- the head of a request ---- */
@@ -27,10 +28,9 @@
 
 /* ---- connections ---- */
 
-/* Without connections_max, the node takes one connection for so much of its memory, but at least MIN. That
- * covers the worst case, a client with TLS that does not read. Further ones get 503 (admission.h). */
-#define HTTPD_CONNECTION_MEMORY_BYTES (256u << 10)
-#define HTTPD_CONNECTIONS_DEFAULT_MIN 4096u
+/* The connections of a node without connections_max. Its memory covers the worst case, clients with TLS
+ * that do not read. Further ones get 503 (admission.h). */
+#define HTTPD_CONNECTIONS_DEFAULT sizing_of(SIZING_CONNECTIONS)
 /* The limit of one client (pool.h). Further ones get 429. */
 #define HTTPD_CONNECTIONS_OF_ONE(all) ((all) - (all) / 4)
 /* Connections that are being closed. While there are more, new ones may wait in the listen backlog. */
@@ -87,9 +87,10 @@
 /* Requests in progress on one connection, for example watches. A client has to wait with further ones
  * (SETTINGS_MAX_CONCURRENT_STREAMS). */
 #define HTTPD_STREAMS_MAX 16384u
-/* The same on all connections of one client (pool.h). Further ones are refused (REFUSED_STREAM), and clients
- * repeat them. */
-#define HTTPD_ALL_STREAMS_MAX 65536u
+/* The same on all connections of one client to one process (pool.h). Further ones are refused
+ * (REFUSED_STREAM), and clients repeat them. */
+#define HTTPD_ALL_STREAMS_CAP 65536u
+#define HTTPD_ALL_STREAMS_MAX pool_streams_max()
 /* Ended requests whose memory is kept for the next ones, at most 10 KiB for each. */
 #define HTTPD_SPARE_STREAMS_MAX 1024u
 /* The bytes of a body, and of all bodies of a connection, that a client may send before the server has
@@ -110,7 +111,7 @@
 /* A connection gives it a further output while it has less than so much, so that it need not wait for one. */
 #define HTTPD_LENT_BYTES_SOFT (2 * HTTPD_OUTPUT_BYTES_SOFT)
 /* While all connections of the process hold more unsent frames, the event loop writes them itself, and each
- * keeps only one output (HTTPD_CONNECTION_MEMORY_BYTES). */
+ * keeps only one output (HTTPD_CONNECTIONS_DEFAULT). */
 #define HTTPD_SENDER_BYTES_SOFT (8u << 20)
 /* Each part of a response, and each complete request that waits for its response, explains so many control frames of
  * the client (flood.h): a reset, an empty end of the body, window updates, a priority, a ping and new settings. */
@@ -146,7 +147,7 @@
 
 /* Responses that clients have not read yet, in all front ends of the node (budget.h). At the limit,
  * work waits before it begins. */
-#define HTTPD_RESPONSES_BYTES_MAX (192u << 20)
+#define HTTPD_RESPONSES_BYTES_MAX sizing_of(SIZING_RESPONSE_BYTES)
 /* What each connection may hold even then, so that small requests are always served. */
 #define HTTPD_RESPONSE_SMALL_BYTES (16u << 10)
 /* Up to this size, the chunks of ranges and watches go ahead of large values. */
@@ -167,9 +168,12 @@
 
 /* ---- bodies ---- */
 
-/* The bodies that are being received or processed, of one client (pool.h). Further requests fail with
- * 503. */
+/* The bodies that are being received or processed, of one client (pool.h): in each process, and in
+ * all front ends of the node. Further requests fail with 503. */
 #define HTTPD_BODIES_BYTES_MAX (128u << 20)
+#define HTTPD_NODE_BODIES_BYTES_MAX sizing_of(SIZING_BODY_BYTES)
+/* The node's limit never refuses so small a body, so leases are renewed during an overload. */
+#define HTTPD_BODY_SMALL_BYTES 1024u
 /* A stream with more unread messages than this is reset when half of that is in use. */
 #define HTTPD_STREAM_BACKLOG_BYTES 512u
 /* A line of "Transfer-Encoding: chunked", or all trailers. Longer: 400. */
@@ -298,9 +302,9 @@
 #define ETCD_RANGE_MESSAGE_BYTES_SOFT (1u << 20)
 /* The records that transactions hold while they read further ones, even if no memory is spare. They do not return
  * by themselves, so they must leave memory for those reads. Beyond this, each range is read again. */
-#define ETCD_TXN_KEPT_BYTES_SOFT (8u << 20)
+#define ETCD_TXN_KEPT_BYTES_SOFT (sizing_of(SIZING_RESPONSE_BYTES) / 24)
 /* A range that is not sorted by key is read once for each window of about this size. */
-#define ETCD_SORT_WINDOW_BYTES (16u << 20)
+#define ETCD_SORT_WINDOW_BYTES (sizing_of(SIZING_RESPONSE_BYTES) / 12)
 /* The largest message of gRPC. Larger ranges fail, and must be read in pages or with RangeStream. */
 #define ETCD_RESPONSE_BYTES_MAX 2147483647u
 
@@ -317,7 +321,7 @@
 /* ---- watches ---- */
 
 /* Of one client of etcd (pool.h). Further ones are canceled. A watch of httpd is limited as a connection. */
-#define ETCD_WATCHES_MAX 131072u
+#define ETCD_WATCHES_MAX sizing_of(SIZING_WATCHES)
 #define HTTPD_WATCH_CALLS_MAX 4u
 /* For each of the two classes of WATCH in etcdd: one more than can wait for changes (FEED_TAILS_MAX). */
 #define ETCD_WATCH_CALLS_MAX 3u

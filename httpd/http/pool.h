@@ -38,3 +38,7 @@ struct pool_client *pool_find_client(const uint8_t network[16]);
 /* Whether the client may take `more`, while all clients together hold `used`. */
 bool pool_admits(const struct pool_client *client, enum pool pool, size_t used, size_t more,
                  size_t limit);
+/* The same for the request bodies in all processes of the node. */
+bool pool_admits_bodies(const struct pool_client *client, size_t more, size_t limit);
+/* The limit of POOL_STREAMS: this process's part of the node's budget (common/sizing.h). */
+size_t pool_streams_max(void);

@@ -318,8 +318,11 @@ static int check_all_bodies(const struct request *request, size_t more, struct p
      * do the bodies that arrive with HTTP/2 before their client is admitted. */
     bool piles_up = request->on_body && request->body.length > HTTPD_STREAM_BACKLOG_BYTES;
     bool is_stranger = request->state == REQUEST_CHECKING && request->list;
+    unsigned divisor = piles_up || is_stranger ? 2 : 1;
     if (pool_admits(request->client, POOL_BODY_BYTES, request->server->bodies_bytes, more,
-                    HTTPD_BODIES_BYTES_MAX / (piles_up || is_stranger ? 2 : 1)))
+                    HTTPD_BODIES_BYTES_MAX / divisor) &&
+        (request->bytes_reserved + more <= HTTPD_BODY_SMALL_BYTES ||
+         pool_admits_bodies(request->client, more, HTTPD_NODE_BODIES_BYTES_MAX / divisor)))
         return 0;
     problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                 "overloaded: the requests in progress have too many bytes; nothing was done");
@@ -482,6 +485,7 @@ static void set_reserved(struct request *request, size_t bytes)
     assert(request->server->bodies_bytes >= request->bytes_reserved);
     request->server->bodies_bytes += bytes - request->bytes_reserved;
     request->client->held[POOL_BODY_BYTES] += (uint32_t)(bytes - request->bytes_reserved);
+    share_own()->figures.now.body_bytes += bytes - request->bytes_reserved;
     request->bytes_reserved = bytes;
 }
 

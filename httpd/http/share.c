@@ -183,6 +183,15 @@ unsigned share_count_connections(void)
     return count;
 }
 
+size_t share_count_body_bytes(void)
+{
+    const struct share_part *part = nullptr;
+    size_t bytes = 0;
+    while ((part = next_part(part, SHARE_ALL)))
+        bytes += __atomic_load_n(&part->figures.now.body_bytes, __ATOMIC_RELAXED);
+    return bytes;
+}
+
 size_t share_count_held(const struct pool_client *client, enum pool pool)
 {
     const struct share_part *part = NULL;

@@ -94,6 +94,8 @@ void share_forget_ended(void);
 
 /* The connections to the node. */
 unsigned share_count_connections(void);
+/* The bytes of all request bodies in the node. */
+size_t share_count_body_bytes(void);
 /* What a client of this process holds in all processes. */
 size_t share_count_held(const struct pool_client *client, enum pool pool);
 

@@ -6,6 +6,7 @@
 #include "common/entropy.h"
 #include "common/file.h"
 #include "common/limits.h"
+#include "common/sizing.h"
 
 #include <errno.h>
 #include <string.h>
@@ -247,7 +248,7 @@ static void log_on_written(void *context, int code, int fd)
     log->entries_written += batch->last_index + 1 - batch->first_index;
     log->durable_index = batch->last_index;
     uint64_t last_term = batch->last_term;
-    if (log->cached_bytes > LIMIT_LOG_MEMORY_BYTES)
+    if (log->cached_bytes > MIN(sizing_of(SIZING_LOG_BYTES), LIMIT_LOG_MEMORY_BYTES))
         log_release(log, log->durable_index); /* storaged is far behind and will read the files */
     log->options.on_durable(log->options.context, log->durable_index, last_term);
 }

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/entropy.h"
 #include "common/limits.h"
+#include "common/sizing.h"
 #include "proto/message.h"
 
 #include <assert.h>
@@ -410,7 +411,7 @@ int peers_call(struct peers *peers, uint64_t number, uint16_t type, const struct
     const struct peer *peer = peers_find(peers, number);
     if (peer_is_up(peer, BULK) &&
         body->length + bus_client_unsent_bytes(peer->links[BULK]->client) >
-            LIMIT_UNCOMMITTED_BYTES_MAX)
+            sizing_of(SIZING_UNCOMMITTED_BYTES))
         return BUS_FULL;
     return call_on(peers, number, BULK, type, body, deadline_ms, fn, context);
 }

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/limits.h"
+#include "common/sizing.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
 #include "raftd/replication/backlog.h"
@@ -33,7 +34,7 @@ struct proposal {
 struct proposals {
     struct consensus *consensus;
     TAILQ_HEAD(, proposal) waiting;
-    uint64_t bytes;          /* of all waiting batches: at most LIMIT_UNCOMMITTED_BYTES_MAX */
+    uint64_t bytes;          /* of all waiting batches: at most SIZING_UNCOMMITTED_BYTES */
     uint64_t answered_index; /* as storaged reported it last */
     uint16_t store_health;
     struct backlog backlog;
@@ -196,7 +197,7 @@ static uint16_t proposals_propose(struct proposals *proposals, struct proposal *
     if (consensus_is_leader(proposals->consensus) &&
         !log_has_space(consensus_log(proposals->consensus), log_bytes))
         return PROTO_STATUS_NO_SPACE;
-    if (proposals->bytes + proposal->body_bytes <= LIMIT_UNCOMMITTED_BYTES_MAX)
+    if (proposals->bytes + proposal->body_bytes <= sizing_of(SIZING_UNCOMMITTED_BYTES))
         outcome = consensus_propose(proposals->consensus, commands, count, &first_index);
     if (outcome != RAFT_DONE)
         return status_of_outcome(outcome, hint);

@@ -4,11 +4,12 @@
  * writes are refused cannot starve the others. */
 #pragma once
 
+#include "common/sizing.h"
 #include "raftd/requests/writes.h"
 
 /* Of all waiting batches. Further ones are refused with BUSY, unless they are small: the calls of the
  * front ends limit those. */
-#define QUOTA_CHECKS_BYTES_MAX LIMIT_UNCOMMITTED_BYTES_MAX
+#define QUOTA_CHECKS_BYTES_MAX sizing_of(SIZING_UNCOMMITTED_BYTES)
 #define QUOTA_CHECKS_SMALL_BYTES (64u << 10)
 
 struct quota_checks_options {

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/crc32c.h"
+#include "common/sizing.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -300,7 +301,7 @@ void lookahead_release(struct lookahead **held)
 void lookaheads_init(struct lookaheads *lookaheads)
 {
     *lookaheads = (struct lookaheads){.each_bytes_max = LOOKAHEAD_BYTES_MAX,
-                                      .all_bytes_max = LOOKAHEADS_ALL_BYTES_MAX};
+                                      .all_bytes_max = sizing_of(SIZING_HISTORY_INDEX_BYTES)};
     for (unsigned i = 0; i < LOOKAHEAD_SIZES; i++)
         TAILQ_INIT(&lookaheads->by_size[i]);
 }

@@ -11,12 +11,12 @@
 
 #include <sys/queue.h>
 
-/* A lookahead stops collecting at MAX, about 60,000 changes. While all together exceed ALL, a large
- * one drops its later half, which then needs another pass over the log. It always keeps its first
- * change and the position of its search, so the watch makes progress. Only if ALL is too small even
- * for that, which takes about 100,000 different watches, unused lookaheads are freed. */
+/* A lookahead stops collecting at MAX, about 60,000 changes. While all together exceed
+ * SIZING_HISTORY_INDEX_BYTES, a large one drops its later half, which then needs another pass over the
+ * log. It always keeps its first change and the position of its search, so the watch makes progress.
+ * Only if the budget is too small even for that, which with 64 MiB takes about 100,000 different
+ * watches, unused lookaheads are freed. */
 #define LOOKAHEAD_BYTES_MAX (16u << 20)
-#define LOOKAHEADS_ALL_BYTES_MAX (64u << 20)
 #define LOOKAHEAD_READ_CHANGES 512u /* in one call of lookahead_read */
 #define LOOKAHEAD_BUCKETS 1024u
 #define LOOKAHEAD_SIZES 64u

@@ -1,6 +1,7 @@
 #include "storaged/history/overlay.h"
 
 #include "common/buffer.h"
+#include "common/sizing.h"
 #include "storaged/history/past.h"
 
 #include <errno.h>
@@ -317,7 +318,7 @@ void overlays_init(struct overlays *overlays)
 {
     *overlays = (struct overlays){.each_bytes_min = OVERLAY_BYTES_MIN,
                                   .each_bytes_max = OVERLAY_BYTES_MAX,
-                                  .all_bytes_max = OVERLAYS_ALL_BYTES_MAX};
+                                  .all_bytes_max = sizing_of(SIZING_HISTORY_INDEX_BYTES)};
     TAILQ_INIT(&overlays->list);
 }
 

@@ -14,12 +14,11 @@
 
 #include <sys/queue.h>
 
-/* An overlay may always have MIN, and at most MAX, about 120,000 keys. While all together exceed ALL,
- * the largest one shrinks. It then covers less, and the rest of its range needs another pass over the
- * log. */
+/* An overlay may always have MIN, and at most MAX, about 120,000 keys. While all together exceed
+ * SIZING_HISTORY_INDEX_BYTES, the largest one shrinks. It then covers less, and the rest of its range
+ * needs another pass over the log. */
 #define OVERLAY_BYTES_MIN (1u << 20)
 #define OVERLAY_BYTES_MAX (16u << 20)
-#define OVERLAYS_ALL_BYTES_MAX (64u << 20)
 #define OVERLAYS_UNUSED_MAX 64u /* then the least recently used one is freed */
 
 /* Who has enlarged a key most. What a change has added is known only from the next state of the key. */

@@ -109,10 +109,10 @@ static uint64_t store_dirty_bytes_max(const struct store *store, uint64_t limit,
     return space < limit ? space : limit;
 }
 
+/* With little memory, the result can be below `min`. */
 static uint64_t share_within(uint64_t bytes, uint64_t share, uint64_t min, uint64_t max)
 {
-    max = memory_limit_scale(max);
-    return MAX(min, MIN(bytes / share, max));
+    return MIN(MAX(bytes / share, min), memory_limit_scale(max));
 }
 
 _Static_assert(STORE_CHECKPOINT_SHARE > 3 * COMPACT_SHARE,

@@ -1,8 +1,11 @@
 #include "deploy/admin/node/kinds.h"
 
 #include "common/cores.h"
+#include "common/memory_limit.h"
+#include "common/sizing.h"
 #include "deploy/admin/node/admin_limits.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -58,18 +61,51 @@ const struct kind *kinds_find(const char *name)
 }
 
 /* storaged and raftd need the second core. */
-unsigned kinds_default_fronts(unsigned cores)
+static unsigned fronts_for_cores(void)
 {
-    return cores <= 2 ? 1 : MIN(cores, DEFAULT_FRONTS_MAX);
+    return cores_count() <= 2 ? 1 : MIN(cores_count(), DEFAULT_FRONTS_MAX);
+}
+
+/* 0: the key is not set. */
+static unsigned configured(const struct kind *kind, const struct config *config)
+{
+    uint64_t processes;
+    memcpy(&processes, (const char *)config + kind->processes_at, sizeof(processes));
+    return (unsigned)processes;
+}
+
+/* The kinds whose number is not configured share what the others leave. */
+static unsigned default_fronts(const struct config *config)
+{
+    unsigned left = (unsigned)sizing_of(SIZING_DEFAULT_FRONTS), sharing = 0;
+    for (const struct kind *kind = kinds; kind < kinds + KINDS_COUNT; kind++) {
+        if (!kinds_address(kind, config))
+            continue;
+        left -= MIN(left, configured(kind, config));
+        sharing += !configured(kind, config);
+    }
+    return MAX(MIN(left / MAX(sharing, 1), fronts_for_cores()), 1);
 }
 
 unsigned kinds_wanted(const struct kind *kind, const struct config *config)
 {
-    uint64_t processes;
     if (!kind->protocol)
         return 1;
     if (!kinds_address(kind, config))
         return 0;
-    memcpy(&processes, (const char *)config + kind->processes_at, sizeof(processes));
-    return processes ? (unsigned)processes : kinds_default_fronts(cores_count());
+    return configured(kind, config) ? configured(kind, config) : default_fronts(config);
+}
+
+int kinds_check_memory(const struct config *config, struct error *error)
+{
+    unsigned httpds = kinds_wanted(&kinds[KIND_HTTPD], config);
+    unsigned etcdds = kinds_wanted(&kinds[KIND_ETCDD], config);
+    unsigned allowed = (unsigned)sizing_of(SIZING_FRONTS);
+    if (httpds + etcdds <= allowed)
+        return 0;
+    return error_set(error, -ENOMEM,
+                     "%u httpd and %u etcdd processes do not fit in the node's memory of %llu MiB, "
+                     "which allows %u in total: lower or remove http_processes and etcd_processes, "
+                     "or give the node more memory",
+                     httpds, etcdds, (unsigned long long)(memory_limit_bytes() >> 20), allowed);
 }

@@ -32,5 +32,5 @@ const struct config_address *kinds_address(const struct kind *kind, const struct
 const struct kind *kinds_find(const char *name);
 /* How many daemons of this kind the node has. */
 unsigned kinds_wanted(const struct kind *kind, const struct config *config);
-/* The processes of a front end whose number is not configured. */
-unsigned kinds_default_fronts(unsigned cores);
+/* Fails if the configuration demands more front ends than the node's memory allows (common/sizing.h). */
+int kinds_check_memory(const struct config *config, struct error *error);

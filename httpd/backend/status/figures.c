@@ -27,7 +27,6 @@ void figures_publish(const struct front *front)
 {
     static uint64_t published_ms;
     struct share_figures *own = &share_own()->figures;
-    own->now.body_bytes = front->server.bodies_bytes;
     own->now.watch_unsent_bytes = feed_bytes(front->feed);
     if (loop_now_ms(front->loop) < published_ms + PROCESS_PERIOD_MS)
         return;

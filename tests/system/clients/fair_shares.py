@@ -111,7 +111,7 @@ class Limit(unittest.TestCase):
     def test_follows_the_memory_of_the_cgroup(self):
         group = Limits("connections")
         self.addCleanup(group.close)
-        for mib, connections in (256, 4096), (1536, 6144):
+        for mib, connections in (256, 1024), (1536, 6144):
             group.cap_memory(mib << 20)
             with Node(BUILD, prefix=group.prefix) as node:
                 self.assertEqual(node.figures()["conure_http_connections_max"], connections)

@@ -7,10 +7,11 @@
 #include "tests/unit/unit.h"
 
 #define COUNT (HTTPD_RESPONSES_BYTES_MAX / HTTPD_RESPONSE_SMALL_BYTES)
+#define COUNT_MAX ((192u << 20) / HTTPD_RESPONSE_SMALL_BYTES) /* with ample memory */
 
 static struct server server;
-static struct request requests[COUNT];
-static struct budget_share shares[COUNT];
+static struct request requests[COUNT_MAX];
+static struct budget_share shares[COUNT_MAX];
 
 static bool is_stalled(const struct request *request)
 {
@@ -53,7 +54,7 @@ END_TEST
 
 START_TEST(test_budget_streams_that_wait_for_their_turn_do_not_block_a_large_response)
 {
-    static struct stream streams[COUNT];
+    static struct stream streams[COUNT_MAX];
     fill_account();
     for (unsigned i = 0; i < COUNT; i++) {
         streams[i].request = &requests[i];

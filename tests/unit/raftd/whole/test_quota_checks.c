@@ -32,7 +32,7 @@ END_TEST
 
 START_TEST(test_a_full_queue_still_takes_small_batches)
 {
-    enum { BATCHES = 8, BYTES = QUOTA_CHECKS_BYTES_MAX / BATCHES - 100 };
+    enum { BATCHES = 8, BYTES = LIMIT_UNCOMMITTED_BYTES_MAX / BATCHES - 100 };
     (void)start_at_quota(1);
     storaged.hangs = true;
     storaged.verdict = PROTO_STATUS_OVER_QUOTA;
