@@ -6,7 +6,8 @@
 #include <sys/param.h>
 
 static constexpr uint64_t MIB = 1 << 20;
-static constexpr uint64_t TIGHT_BYTES_MAX = 768 * MIB;
+/* After the largest requests, a process keeps up to 100 MiB, and so does one of each other daemon. */
+static constexpr uint64_t TIGHT_BYTES_PER_PROCESS = 384 * MIB;
 
 /* For example, 512 MiB get 64 MiB for bodies. The minimums of bodies and of uncommitted commands admit the
  * largest request. tests/system/clients/little_memory.py shows how much the budgets need together. */
@@ -32,7 +33,7 @@ uint64_t sizing_of(enum sizing_budget budget)
     return MIN(MAX(share, budgets[budget].min), budgets[budget].max);
 }
 
-bool sizing_is_tight(void)
+bool sizing_is_tight(unsigned processes)
 {
-    return memory_limit_bytes() <= TIGHT_BYTES_MAX;
+    return memory_limit_bytes() <= MAX(processes, 2) * TIGHT_BYTES_PER_PROCESS;
 }

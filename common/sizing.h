@@ -26,5 +26,5 @@ enum sizing_budget : uint8_t {
 };
 
 uint64_t sizing_of(enum sizing_budget budget);
-/* Whether the memory is so small that a daemon must not keep free memory to save time. */
-bool sizing_is_tight(void);
+/* Whether the memory is too small for each of so many processes of a daemon to keep free memory. */
+bool sizing_is_tight(unsigned processes);

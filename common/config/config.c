@@ -27,7 +27,8 @@ const struct config_key config_keys[] = {
     {"http_addr", SCOPE_NODE, KIND_ADDRESS, AT(http_address), ":8081", 0, 0,
      "listen address of the HTTP API"},
     {"http_processes", SCOPE_START, KIND_COUNT, AT(http_processes), NULL, 1, LIMIT_FRONTS_MAX,
-     "number of httpd processes (default: by cores and memory, at most 4)"},
+     "number of httpd processes (default: one per core, at most 4; one on two cores; fewer with "
+     "little memory)"},
     {"etcd_addr", SCOPE_NODE, KIND_ADDRESS, AT(etcd_address), NULL, 0, 0,
      "listen address of the etcd v3 API (default: none)"},
     {"etcd_processes", SCOPE_START, KIND_COUNT, AT(etcd_processes), NULL, 1, LIMIT_FRONTS_MAX,

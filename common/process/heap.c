@@ -1,5 +1,6 @@
 #include "common/process/heap.h"
 
+#include "common/process/daemon.h"
 #include "common/sizing.h"
 
 #include <malloc.h>
@@ -38,7 +39,7 @@ void heap_trim_after_bursts(struct loop *loop)
  * mallopt(3), they would no longer grow for larger blocks. */
 void heap_keep_spare(void)
 {
-    if (sizing_is_tight()) {
+    if (sizing_is_tight(daemon_count())) {
         (void)mallopt(M_MMAP_THRESHOLD, TIGHT_BLOCK_BYTES_MAX);
         (void)mallopt(M_TRIM_THRESHOLD, HEAP_SPARE_BYTES / 2);
         return;
