@@ -10,8 +10,8 @@ static const char *const good[] = {
     "restart httpd", "restart etcdd",  "restart conure-raftd"};
 
 #define USE                                                                                        \
-    "use init, status, start, stop, restart, reload, ready, doctor, restore, recover, from-etcd, " \
-    "standby, to-etcd, new-key, new-token or self-test"
+    "use init, status, start, stop, restart, reload, ready, doctor, bootstrap, restore, recover, " \
+    "from-etcd, standby, to-etcd, new-key, new-token or self-test"
 
 static const struct {
     const char *line, *reason;
