@@ -196,12 +196,12 @@ static void storaged_send_status(struct storaged *storaged, const struct bus_rou
                                  struct status_request wanted)
 {
     struct store_status status;
+    uint8_t hash[sizeof(status.state_hash)] = {};
+    if (!wanted.omits_hash)
+        shown_hash_get(storaged->store, hash); /* first, because it may find damage */
     store_fill_status(storaged->store, &status);
     damage_fill_status(&storaged->damage, &status);
-    if (wanted.omits_hash)
-        memset(status.state_hash, 0, sizeof(status.state_hash));
-    else
-        shown_hash_get(storaged->store, status.state_hash);
+    memcpy(status.state_hash, hash, sizeof(hash));
     if (storaged->archive)
         archive_fill_status(storaged->archive, &status.archive);
     else

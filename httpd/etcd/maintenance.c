@@ -75,6 +75,8 @@ static void answer_hash(struct request *request, const struct node_status *node)
         call_fail_status(call, node->errors[UPSTREAM_STORAGED]);
     else if (!hash_access_is_allowed(request))
         call_fail(call, &etcd_no_permission);
+    else if (!store_status_has_hash(store))
+        call_fail_status(call, PROTO_STATUS_DAMAGED);
     else if (message->revision > current)
         call_fail(call, &etcd_future_revision);
     else if (message->revision && message->revision != current)

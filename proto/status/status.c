@@ -34,6 +34,13 @@ const struct format store_status_format = {
             MEMBER(store_status, oldest_ms), MEMBER(store_status, history.kept_bytes),
             MEMBER(store_status, scrub_percent))};
 
+bool store_status_has_hash(const struct store_status *status)
+{
+    static constexpr uint8_t zeros[sizeof(status->state_hash)] = {};
+    return status->health != PROTO_STATUS_DAMAGED ||
+           memcmp(status->state_hash, zeros, sizeof(zeros)) != 0;
+}
+
 /* ---- raftd ---- */
 
 _Static_assert(sizeof(struct status_member) <= FORMAT_RECORD_BYTES_MAX, "format_get_list");

@@ -187,3 +187,5 @@ struct store_status {
     struct process process;
 };
 MESSAGE_FORMAT(store_status, store_status)
+/* A damaged store reports zeros if it cannot read the key of its hash. */
+bool store_status_has_hash(const struct store_status *status);

@@ -69,6 +69,26 @@ START_TEST(test_pages_status_of_a_leader)
 }
 END_TEST
 
+START_TEST(test_pages_status_omits_a_hash_that_a_damaged_store_lacks)
+{
+    static const struct {
+        uint16_t health;
+        uint8_t first_byte;
+        bool is_shown;
+    } cases[] = {{PROTO_STATUS_OK, 0, true}, /* an empty store */
+                 {PROTO_STATUS_DAMAGED, 1, true},
+                 {PROTO_STATUS_DAMAGED, 0, false}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        fill_status();
+        node.store.health = cases[i].health;
+        node.store.state_hash[0] = cases[i].first_byte;
+        cJSON *object = parse(pages_render_status(&node, &config, nullptr, true, 0));
+        ck_assert_int_eq(cJSON_HasObjectItem(object, "state_hash"), cases[i].is_shown);
+        cJSON_Delete(object);
+    }
+}
+END_TEST
+
 START_TEST(test_pages_status_without_daemons_names_no_leader)
 {
     fill_status(); /* the earlier answers must not appear */
@@ -188,4 +208,5 @@ END_TEST
 UNIT_MAIN("pages", test_pages_status_of_a_leader, test_pages_status_without_daemons_names_no_leader,
           test_pages_raft_config_lists_servers, test_pages_raft_config_shows_peers,
           test_pages_raft_stats_nothing_is_pending_below_zero, test_pages_raft_stats_are_strings,
-          test_pages_status_shows_the_busiest_prefixes, test_pages_unknown_state_has_a_name)
+          test_pages_status_shows_the_busiest_prefixes, test_pages_unknown_state_has_a_name,
+          test_pages_status_omits_a_hash_that_a_damaged_store_lacks)

@@ -143,8 +143,6 @@ void users_round(struct client *client);
 void locks_round(struct client *client);
 void observer_round(struct client *client);
 void observe_health(struct client *client);
-/* With tokens, the state hash has a key. A node that cannot read them shows zeros instead. */
-bool may_lack_hash(const struct client *client);
 /* Asks for the status of a node, and checks it against all earlier ones. */
 bool observe_status(struct client *client);
 /* Writes the key "probe". Returns its value, or NULL if that was not acknowledged. */

@@ -28,8 +28,7 @@ static void compare_hashes(struct client *client)
 {
     static uint32_t hashes[REVISIONS_MAX];
     for (unsigned i = 0; i < 2; i++) {
-        if (ask(client, "200", "POST /v3/maintenance/hash\n\n{}") != 200 ||
-            (!number_of(client->json, "hash") && may_lack_hash(client)))
+        if (ask(client, "200", "POST /v3/maintenance/hash\n\n{}") != 200)
             return;
         uint64_t revision = number_of(client->json, "hash_revision");
         uint32_t hash = (uint32_t)number_of(client->json, "hash");

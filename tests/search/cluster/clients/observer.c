@@ -15,11 +15,6 @@ static bool agrees(char **known, const char *text)
     return !*text || !strcmp(*known, text);
 }
 
-bool may_lack_hash(const struct client *client)
-{
-    return plan.has_tokens && is_excused_since(STORE_FAILED, client->sent_revision);
-}
-
 bool observe_status(struct client *client)
 {
     static char *cluster_id, *leaders[TERMS_MAX], *hashes[INDEXES_MAX];
@@ -34,8 +29,7 @@ bool observe_status(struct client *client)
             node);
     REQUIRE(agrees(&leaders[term], json_get_text(status, "leader_id")),
             "n%u knows a second leader in term %lu", node, term);
-    const char *hash = json_get_text(status, "state_hash");
-    REQUIRE((!hash[strspn(hash, "0")] && may_lack_hash(client)) || agrees(&hashes[index], hash),
+    REQUIRE(agrees(&hashes[index], json_get_text(status, "state_hash")),
             "n%u has another state hash at %lu", node, index);
     return true;
 }
