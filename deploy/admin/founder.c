@@ -52,7 +52,8 @@ static void make_header(const struct config *config, char into[HEADER_BYTES])
 }
 
 /* Without a cluster key, a cluster with tokens shows only whether it serves. Without `silence`, a seed
- * that may be running unseen is reported at once. */
+ * that may be running unseen is reported at once. A closed port proves that a node is stopped, but not
+ * that the nodes behind a load balancer are. */
 static struct seed_answer ask(const struct config *config, const char *seed, const char *header,
                               struct error *silence)
 {
@@ -69,12 +70,13 @@ static struct seed_answer ask(const struct config *config, const char *seed, con
             return (struct seed_answer){
                 .state = SEED_IN_CLUSTER, .has_leader = true, .cluster_id = "?"};
     }
+    bool may_be_balancer = config->seeds_count == 1 && !config->bootstrap;
     if (response.status != 200 && silence)
         (void)error_set(silence, 0, " (%s: %.255s)", seed, response.reason);
-    else if (answer.state == SEED_SILENT && !silence && !response.is_closed)
+    else if (answer.state == SEED_SILENT && !silence && (!response.is_closed || may_be_balancer))
         print_escaped(stderr,
-                      "conure-launch: cannot check the seed %s (%s): make sure that it does not "
-                      "serve the old cluster\n",
+                      "conure-launch: cannot check the seed %s (%s): make sure that no other "
+                      "cluster runs there\n",
                       seed, response.reason);
     return answer;
 }

@@ -100,12 +100,13 @@ static bool is_rival(const struct formation_own *own, const struct seed_answer *
     return !other->is_alone || (!other->is_founding && other->has_same_seeds && order < 0);
 }
 
-/* A rival stays one until it reports itself that it has given up. It may only be restarting. */
+/* A rival stays one until it reports itself that it has given up. It may only be restarting, or
+ * its seed may be a load balancer that has chosen this node. */
 static bool is_still_rival(const struct formation_own *own, const struct seed_answer *answers,
                            uint32_t seed)
 {
     const struct seed_answer *other = &answers[seed];
-    bool is_unknown = other->state == SEED_SILENT || other->state == SEED_CLOSED;
+    bool is_unknown = other->state == SEED_SILENT || other->state == SEED_CLOSED || other->is_self;
     return own->rival && !strcmp(own->rival, own->config->seeds[seed]) &&
            (is_unknown ? !other->is_excluded : has_data(other));
 }

@@ -3,7 +3,8 @@
  * While the node belongs to no cluster, it requests GET /status from each seed every
  * SEEDS_PERIOD_MS. formation.h decides from the answers whether the node waits, asks a member to
  * add it (POST /join), or creates the cluster. A node that already has a cluster does this until
- * every seed has answered once, and reports a seed that belongs to another cluster.
+ * every seed has answered once, and reports a seed that belongs to another cluster. A founder
+ * (founding.h) keeps asking, because a seed may be a load balancer that leads to another node later.
  *
  * A member also asks its seeds while it knows no leader or cannot reach another member, because the
  * others may have returned with new addresses. It tries to connect to those that the seeds report

@@ -135,6 +135,23 @@ class Group(unittest.TestCase):
         c.start()
         self.assertEqual(c.get("key"), "value")
 
+    def test_founder_yields_to_a_cluster_that_was_hidden(self):
+        a, b, founder = self.nodes
+        self.launch(a, "bootstrap")
+        a.start()
+        b.start()
+        a.put("key", "value")
+        seeds, founder.settings["seeds"] = founder.settings["seeds"], ["http://127.0.0.1:1"]
+        founder.command()
+        self.assertIn("cannot check the seed", self.launch(founder, "bootstrap"))
+        founder.settings["seeds"] = seeds
+        self.balancer.use([founder])
+        founder.start()
+        founder.put("other", "value")
+        self.balancer.use([founder, a])
+        founder.wait_until("it yields", lambda: b"seed_is_rival" in request(founder.http, "GET /readyz")[1])
+        self.assertEqual(b.get("key"), "value")
+
     def test_shell_tells_the_nodes_apart(self):
         self.launch(self.nodes[0], "bootstrap")
         for node in self.nodes:

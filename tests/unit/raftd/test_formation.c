@@ -254,6 +254,7 @@ START_TEST(test_formation_founders_with_data_yield_to_rivals)
         {ORIGIN_FOUNDING, "MLX", "F", 2, "http://c"},
         {ORIGIN_FOUNDING, "MN-", "F", NONE, "http://b"},
         {ORIGIN_FOUNDING, "MR-", "F", NONE, "http://b"},
+        {ORIGIN_FOUNDING, "M--", "F", 0, "http://a"}, /* a load balancer has chosen this node */
         {ORIGIN_FOUNDING, "M--", "F", NONE, "http://no-seed"},
         {ORIGIN_ALONE, "MXL", "F", 2},
         {ORIGIN_ALONE, "MZA", "F", 2},
