@@ -32,6 +32,13 @@ static bool is_dead(const struct changes *changes, const struct progress *progre
            progress->silence_ms >= changes->options.remove_dead_after_ms;
 }
 
+/* A silent member may still return, so it is worth more than a spare with a full or damaged disk. */
+static bool is_fit(const struct changes *changes, const struct progress *progress)
+{
+    return changes_has_caught_up(changes, progress) &&
+           !conditions_with(health_of(changes->options.health, progress->member), NO_LEAD);
+}
+
 member_set dead_members_gone(const struct changes *changes)
 {
     const struct membership *membership = consensus_membership(changes->options.consensus);
@@ -63,7 +70,7 @@ bool dead_members_flush(struct changes *changes)
     if (!changes->options.remove_dead_after_ms)
         return false;
     struct contacts contacts = {.dead = members_where(changes, is_dead),
-                                .caught_up = members_where(changes, changes_has_caught_up)};
+                                .fit = members_where(changes, is_fit)};
     for (uint32_t i = 0; i < membership->count; i++)
         contacts.reached_ms[i] =
             peers_counters(changes->options.peers, membership->numbers[i]).reached_ms;

@@ -101,7 +101,7 @@ void removal_decide_dead(const struct membership *membership, const struct conta
         bool is_dead = contacts->dead & MEMBER_AT(i);
         if (!spare->traits.is_spare)
             continue;
-        if (holder != none && contacts->caught_up & MEMBER_AT(i)) {
+        if (holder != none && contacts->fit & MEMBER_AT(i)) {
             *ret_removal = (struct removal){REMOVAL_REMOVE, holder, membership->numbers[i]};
             snprintf(ret_removal->reason, sizeof(ret_removal->reason),
                      "it was silent for remove_dead_after, and %s takes its place", spare->id);

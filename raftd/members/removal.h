@@ -60,7 +60,7 @@ void removal_decide(const struct member_list *list, const struct membership *mem
 /* What the leader knows about the members. */
 struct contacts {
     member_set dead; /* silent for remove_dead_after, as the current leader has measured */
-    member_set caught_up;
+    member_set fit;  /* they have caught up, and can store keys */
     /* When this node last reached each one. Unlike the silence, this is older than the election. */
     uint64_t reached_ms[RAFT_MEMBERS_MAX];
 };

@@ -189,7 +189,12 @@ static void explain_learner(const struct availability *availability, const struc
             reason_set(reason, BECAUSE(awaits_place), membership->servers[i].id);
             return;
         }
-    reason_set(reason, BECAUSE(learning));
+    if (may_wait)
+        reason_set(reason, reason_learning,
+                   "this node was added to its cluster, and gets a vote when it has caught up and "
+                   "all voters store new entries; conure-repl members shows who lags");
+    else
+        reason_set(reason, BECAUSE(learning));
 }
 
 static void decide(struct availability *availability, struct availability_state *state)

@@ -148,8 +148,8 @@ static bool lead(struct membership *membership, const struct story *story)
         if (death)
             contacts.dead |= MEMBER_AT(i);
         else if (strchr(story->caught_up, server->id[0]))
-            contacts.caught_up |= MEMBER_AT(i);
-        if (contacts.caught_up & removal_holders(membership) & MEMBER_AT(i))
+            contacts.fit |= MEMBER_AT(i);
+        if (contacts.fit & removal_holders(membership) & MEMBER_AT(i))
             server->voter = true;
     }
     struct removal removal;

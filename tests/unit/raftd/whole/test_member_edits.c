@@ -218,6 +218,21 @@ START_TEST(test_spare_that_has_just_died_takes_no_place)
 }
 END_TEST
 
+START_TEST(test_spare_with_a_full_disk_takes_no_place)
+{
+    replace_third_member();
+    for (unsigned ms = 0; ms < DEAD_MS; ms += STEP_MS) {
+        events_on_state(&raftd, 4, &(struct peer_state){.conditions = IS(disk_full)});
+        world_advance(STEP_MS);
+    }
+    ck_assert(votes(3) && !votes(4));
+    events_on_state(&raftd, 4, &(struct peer_state){});
+    world_advance(ELECTION_MS);
+    ck_assert(votes(4));
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_dead_member_is_removed_while_another_node_joins)
 {
     replace_third_member();
@@ -288,7 +303,7 @@ UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_k
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
           test_spare_waits_for_remove_dead_after, test_spare_gets_a_new_place_if_the_member_returns,
           test_spare_waits_for_a_member_that_has_just_died,
-          test_spare_that_has_just_died_takes_no_place,
+          test_spare_that_has_just_died_takes_no_place, test_spare_with_a_full_disk_takes_no_place,
           test_dead_member_is_removed_while_another_node_joins, test_second_voter_is_noted_durably,
           test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,
