@@ -122,7 +122,7 @@ void removal_decide_dead(const struct membership *membership, const struct conta
     ret_removal->step = REMOVAL_WAIT;
     snprintf(
         ret_removal->reason, sizeof(ret_removal->reason),
-        "%s has been silent for remove_dead_after, but no new node is ready to take its place; "
+        "%s has been silent for remove_dead_after, but no node has joined that can take its place; "
         "if none will come, you can run conure-repl remove %s",
         membership->servers[unreplaced].id, membership->servers[unreplaced].id);
 }

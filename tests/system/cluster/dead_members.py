@@ -129,7 +129,7 @@ class Group(unittest.TestCase):
         self.add().start()
         self.await_members()
         dead = self.kill(self.cluster.nodes[1])
-        self.await_log(f"{dead.name} has been silent for remove_dead_after, but no new node is ready")
+        self.await_log(f"{dead.name} has been silent for remove_dead_after, but no node has joined")
         self.await_members(dead)
         self.add().start()
         self.await_members()
