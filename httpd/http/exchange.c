@@ -52,6 +52,14 @@ static struct exchange *exchange_new(const struct request *first)
     return exchange;
 }
 
+/* What the stream takes from its pool, in which large headers count as further streams. */
+static void set_weight(struct exchange *exchange, uint32_t weight)
+{
+    exchange->request.server->streams_count += weight - exchange->weight;
+    exchange->request.client->held[POOL_STREAMS] += weight - exchange->weight;
+    exchange->weight = weight;
+}
+
 void exchange_begin(struct http2 *http2, int32_t id)
 {
     struct exchange *exchange = exchange_new(&http2->connection->request);
@@ -66,8 +74,7 @@ void exchange_begin(struct http2 *http2, int32_t id)
     exchange->body_bytes = 0;
     TAILQ_INSERT_TAIL(&http2->open, exchange, link);
     http2->connection->streams_count++;
-    http2->connection->server->streams_count++;
-    exchange->request.client->held[POOL_STREAMS]++;
+    set_weight(exchange, 1);
     (void)nghttp2_session_set_stream_user_data(http2->session, id, exchange);
     http2->heading = exchange;
     http2->heading_ms = http2_now_ms(http2);
@@ -90,8 +97,7 @@ void exchange_end(struct exchange *exchange)
     if (http2->heading == exchange)
         http2->heading = NULL;
     TAILQ_REMOVE(&http2->open, exchange, link);
-    connection->server->streams_count--;
-    request->client->held[POOL_STREAMS]--;
+    set_weight(exchange, 0);
     if (!--connection->streams_count)
         connection->idle_since_ms = http2_now_ms(http2);
     if (spare_count < HTTPD_SPARE_STREAMS_MAX) {
@@ -185,6 +191,7 @@ static void follow_head(struct exchange *exchange)
 
 void exchange_on_head(struct exchange *exchange, bool has_body)
 {
+    set_weight(exchange, 1 + (uint32_t)exchange->request.text.length / HTTPD_STREAM_HEAD_BYTES);
     begin_request(exchange, has_body);
     exchange->started_ms = http2_now_ms(http2_of(exchange));
     exchange->earlier_bytes = http2_of(exchange)->body_bytes;

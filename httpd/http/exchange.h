@@ -17,6 +17,7 @@ struct exchange {
     struct request request; /* the first member */
     TAILQ_ENTRY(exchange) link, ready_link, lending_link;
     int32_t id;
+    uint32_t weight;  /* in POOL_STREAMS */
     bool is_ready;    /* it is in `ready` */
     unsigned refusal; /* the status if the fields cannot be read; or 0 */
     bool is_checking; /* the request was neither admitted nor refused with its head */

@@ -91,6 +91,8 @@
  * (REFUSED_STREAM), and clients repeat them. */
 #define HTTPD_ALL_STREAMS_CAP 65536u
 #define HTTPD_ALL_STREAMS_MAX pool_streams_max()
+/* Towards that limit, a stream counts once more for each so many bytes of its headers, which it keeps. */
+#define HTTPD_STREAM_HEAD_BYTES 4096u
 /* Ended requests whose memory is kept for the next ones, at most 10 KiB for each. */
 #define HTTPD_SPARE_STREAMS_MAX 1024u
 /* The bytes of a body, and of all bodies of a connection, that a client may send before the server has
@@ -163,6 +165,9 @@
 /* What a socket takes beyond the bytes that are on their way. With the kernel's megabytes, a slow
  * client would seem not to read, and a short response would wait behind all of them. */
 #define HTTPD_SOCKET_UNSENT_BYTES (128u << 10)
+/* SO_RCVBUF on a node with little memory; the kernel doubles it. Otherwise each socket may grow to megabytes,
+ * which count towards the limit of a cgroup v2. */
+#define HTTPD_TIGHT_RECEIVE_BYTES (48 << 10)
 /* The log names each limit once in this time (overrun.h). */
 #define HTTPD_OVERRUN_LOG_MS 10000u
 

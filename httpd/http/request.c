@@ -347,13 +347,13 @@ static int admit_body(const struct request *request, struct problem *problem)
 }
 
 /* The body may be copied each time the buffer grows. This reserves space for some of the bytes that
- * will follow, in proportion to what has already arrived. */
+ * will follow, in proportion to what has already arrived. No budget counts that space. */
 static void reserve_body(struct request *request, size_t length)
 {
     struct buffer *body = &request->body;
     size_t announced =
         request->body_start + MAX(request->head.content_length, request->message_bytes);
-    size_t soon = 8 * (body->length + length);
+    size_t soon = (sizing_is_tight(1) ? 2 : 8) * (body->length + length);
     size_t expected = announced < soon ? announced : soon;
     if (body->length + length > body->capacity && expected > body->length)
         (void)buffer_reserve(body, expected - body->length);

@@ -122,7 +122,7 @@ struct server {
     unsigned surplus; /* connections that another httpd should have */
     uint64_t next_balance_ms;
     struct loop_timer hold_timer, pause_timer, drain_timer, polite_timer, http2_timer;
-    unsigned streams_count; /* requests in progress with HTTP/2 */
+    unsigned streams_count; /* requests in progress with HTTP/2, as POOL_STREAMS counts them */
     size_t sender_bytes;    /* frames that all outboxes hold */
     struct budget budget;
     uint64_t retire_started_ms; /* 0: server_retire was not called */

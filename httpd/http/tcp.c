@@ -22,6 +22,8 @@ void tcp_set_options(int fd)
 {
     for (unsigned i = 0; i < sizeof(options) / sizeof(*options); i++)
         (void)setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(int));
+    if (sizing_is_tight(1))
+        (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){HTTPD_TIGHT_RECEIVE_BYTES}, sizeof(int));
 }
 
 /* The probes of a closed window are up to two minutes apart, so silence alone proves nothing. */

@@ -62,10 +62,10 @@ class Http2:
     def send(self, *parts):
         self.connection.sendall(frame(*parts))
 
-    def call(self, path, body=None):
+    def call(self, path, body=None, headers=()):
         self.last += 2
         fields = [(":method", "POST"), (":scheme", "http"), (":path", path), (":authority", "localhost"),
-                  ("content-type", "application/grpc")]
+                  ("content-type", "application/grpc"), *headers]
         self.send(HEADERS, END_HEADERS, self.last, b"".join(b"\0" + string(a) + string(b) for a, b in fields))
         if body:
             self.send(DATA, END_STREAM, self.last, body)

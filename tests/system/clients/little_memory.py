@@ -275,16 +275,24 @@ class Idle(Overload):
                     stack.enter_context(self.node.context.wrap_socket(connection)).sendall(head("GET /livez"))
             self.assertRegex(self.node.output(), "limit=(address_)?connections ")
 
-    def test_streams(self):
-        self.start()
-        for number in range(12):
+    def open_streams(self, connections, *headers):
+        for number in range(connections):
             client = Http2(self.connect(self.node.etcd, number), 0)
             for _ in range(4):
                 for _ in range(4000):
-                    client.send(DATA, 0, client.call(WATCH),
+                    client.send(DATA, 0, client.call(WATCH, headers=headers),
                                 grpc_message("Watch", create_request={"key": b"%d" % client.last}))
                 client.sync()
         self.assertIn("limit=streams ", self.node.output())
+
+    def test_streams(self):
+        self.start()
+        self.open_streams(12)
+
+    def test_streams_with_large_headers_and_writers(self):
+        self.start()
+        self.open_streams(2, *[("x" * 120, "x" * 120)] * 60)
+        self.expect(self.all_puts())
 
     def test_watches(self):
         self.start()
