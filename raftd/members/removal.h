@@ -24,7 +24,8 @@
  * the next entry gives the vote. In the other order, three voters would become four, of which one is dead,
  * and a failure of the new node would end the quorum.
  *
- * Like any learner that may become a voter, a spare is not ready. A spare that is silent for remove_dead_after is removed as soon as a later node has joined. */
+ * Like any learner that may become a voter, a spare is not ready. A spare that is silent for
+ * remove_dead_after is removed as soon as a later node has joined. */
 #pragma once
 
 #include "common/config/members_file.h"
