@@ -262,6 +262,7 @@ WITHOUT_ROW = {
         "election no_leader awaits_leader quorum_incompatible",
     "it is another sentence for the state of storaged_frozen": "awaits_storaged leader_without_storaged",
     "it is another sentence for the state of emptied": "learning",
+    "it needs remove_dead_after and a dead member, as in cluster/dead_members.py": "awaits_place",
     "it is another sentence for the state of removed": "removed_until_listed",
     "it precedes the state of repairing": "credentials_outdated",
     "it is the error of one request":
