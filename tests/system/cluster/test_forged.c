@@ -311,7 +311,8 @@ START_TEST(test_forged_invitation_does_not_keep_seeds_apart)
         node_launch(&cluster.nodes[i]);
     }
     CLUSTER_WAIT(&cluster,
-                 node_log_count(&cluster.nodes[1], "event=joining", "has not created", NULL) > 0,
+                 node_log_count(&cluster.nodes[0], "event=joining", "the first seed", NULL) > 0 &&
+                     node_log_count(&cluster.nodes[1], "event=joining", "no cluster", NULL) > 0,
                  CLUSTER_SETTLE_MS);
     invite_nowhere(&cluster.nodes[1]);
     CLUSTER_WAIT(&cluster,
