@@ -299,13 +299,11 @@ PASS_TO(scans, scans_on_open)
 PASS_TO(scans, scans_on_next)
 PASS_TO(scans, scans_on_close)
 PASS_TO(watches, watches_on_request)
-PASS_TO(snapshots, snapshots_on_open)
-PASS_TO(snapshots, snapshots_on_read)
-PASS_TO(snapshots, snapshots_on_close)
-PASS_TO(backups, backups_on_request)
-PASS_TO(backups, backups_on_close)
-PASS_TO(exports, exports_on_request)
-PASS_TO(exports, exports_on_close)
+PASS_TO(downloads, downloads_on_snapshot_open)
+PASS_TO(downloads, downloads_on_snapshot_read)
+PASS_TO(downloads, downloads_on_backup)
+PASS_TO(downloads, downloads_on_export)
+PASS_TO(downloads, downloads_on_close)
 PASS_TO(install, install_on_request)
 PASS_TO(expiry, expiry_on_poll)
 PASS_TO(expiry, expiry_on_use)
@@ -321,9 +319,9 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_READ] = pass_to_reads_on_request,
     [PROTO_EVALUATE] = pass_to_evaluations_on_request,
     [PROTO_STORE_STATUS] = storaged_on_store_status,
-    [PROTO_SNAPSHOT_OPEN] = pass_to_snapshots_on_open,
-    [PROTO_SNAPSHOT_READ] = pass_to_snapshots_on_read,
-    [PROTO_SNAPSHOT_CLOSE] = pass_to_snapshots_on_close,
+    [PROTO_SNAPSHOT_OPEN] = pass_to_downloads_on_snapshot_open,
+    [PROTO_SNAPSHOT_READ] = pass_to_downloads_on_snapshot_read,
+    [PROTO_SNAPSHOT_CLOSE] = pass_to_downloads_on_close,
     [PROTO_INSTALL_BEGIN] = storaged_on_install_begin,
     [PROTO_INSTALL_CHUNK] = pass_to_install_on_request,
     [PROTO_INSTALL_END] = pass_to_install_on_request,
@@ -338,10 +336,10 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_LEASE_DUE] = pass_to_expiry_on_due,
     [PROTO_LOCK_WAIT] = pass_to_lock_waits_on_request,
     [PROTO_TOKENS] = pass_to_token_calls_on_request,
-    [PROTO_BACKUP] = pass_to_backups_on_request,
-    [PROTO_BACKUP_CLOSE] = pass_to_backups_on_close,
-    [PROTO_EXPORT] = pass_to_exports_on_request,
-    [PROTO_EXPORT_CLOSE] = pass_to_exports_on_close,
+    [PROTO_BACKUP] = pass_to_downloads_on_backup,
+    [PROTO_BACKUP_CLOSE] = pass_to_downloads_on_close,
+    [PROTO_EXPORT] = pass_to_downloads_on_export,
+    [PROTO_EXPORT_CLOSE] = pass_to_downloads_on_close,
     [PROTO_SCRUB_STEP] = storaged_on_scrub_step,
     [PROTO_QUOTA_CHECK] = storaged_on_quota_check,
 };
@@ -356,18 +354,18 @@ bool storaged_handles(uint16_t type)
     {                                                                                              \
         function(((struct storaged *)context)->module, request);                                   \
     }
-SCOUT_OF(snapshots, snapshots_scout_read)
-SCOUT_OF(backups, backups_scout)
-SCOUT_OF(exports, exports_scout)
+SCOUT_OF(downloads, downloads_scout_snapshot)
+SCOUT_OF(downloads, downloads_scout_backup)
+SCOUT_OF(downloads, downloads_scout_export)
 
 /* These requests wait for their pages before the handler is called. Those that first wait for an index,
  * or take several steps, have their scouts in their modules. */
 static const struct wait_options waits[PROTO_NUMBERS_END] = {
     [PROTO_APPLY] = {.scout = scout_apply},
     [PROTO_APPLY_AND_ANSWER] = {.scout = scout_apply},
-    [PROTO_SNAPSHOT_READ] = {.scout = pass_to_snapshots_scout_read, .is_bulk = true},
-    [PROTO_BACKUP] = {.scout = pass_to_backups_scout, .is_bulk = true},
-    [PROTO_EXPORT] = {.scout = pass_to_exports_scout, .is_bulk = true},
+    [PROTO_SNAPSHOT_READ] = {.scout = pass_to_downloads_scout_snapshot, .is_bulk = true},
+    [PROTO_BACKUP] = {.scout = pass_to_downloads_scout_backup, .is_bulk = true},
+    [PROTO_EXPORT] = {.scout = pass_to_downloads_scout_export, .is_bulk = true},
 };
 
 static void storaged_refuse(const struct bus_request *request)
@@ -451,7 +449,7 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
     if (peer.role == PROTO_ROLE_RAFTD) {
         storaged->raftd_name = peer.boot_epoch;
         store_on_progress(storaged->store, storaged_on_progress, storaged);
-        snapshots_close_all(storaged->snapshots, 0);
+        downloads_on_gone(storaged->downloads, DOWNLOADS_RAFTD);
         install_abandon(storaged->install);
     }
     hello_encode(welcome, &storaged->hello);
@@ -467,8 +465,7 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
     old_changes_on_gone(storaged->old_changes, link);
     scans_on_gone(storaged->scans, link);
     evaluations_on_gone(storaged->evaluations, link);
-    backups_on_gone(storaged->backups, link);
-    exports_on_gone(storaged->exports, link);
+    downloads_on_gone(storaged->downloads, link);
     lock_waits_on_gone(storaged->lock_waits, link);
     token_calls_on_gone(storaged->token_calls, link);
 }

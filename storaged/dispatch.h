@@ -7,12 +7,11 @@
 #include "proto/hello.h"
 #include "storaged/archive/archive.h"
 #include "storaged/serve/answers.h"
-#include "storaged/serve/backups.h"
 #include "storaged/serve/catch_up.h"
 #include "storaged/serve/damage.h"
+#include "storaged/serve/downloads.h"
 #include "storaged/serve/evaluations.h"
 #include "storaged/serve/expiry.h"
-#include "storaged/serve/exports.h"
 #include "storaged/serve/install.h"
 #include "storaged/serve/lock_waits.h"
 #include "storaged/serve/quota.h"
@@ -20,7 +19,6 @@
 #include "storaged/serve/recheck.h"
 #include "storaged/serve/scans.h"
 #include "storaged/serve/scrub_steps.h"
-#include "storaged/serve/snapshots.h"
 #include "storaged/serve/token_calls.h"
 #include "storaged/serve/wait_queue.h"
 #include "storaged/serve/watches.h"
@@ -46,9 +44,7 @@ struct storaged {
     struct scans *scans;
     struct old_changes *old_changes;
     struct watches *watches;
-    struct snapshots *snapshots;
-    struct backups *backups;
-    struct exports *exports;
+    struct downloads *downloads;
     struct install *install;
     struct expiry *expiry;
     struct lock_waits *lock_waits;

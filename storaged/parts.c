@@ -28,9 +28,7 @@ int storaged_create_parts(struct storaged *storaged,
                                 storaged->store, storaged->readers.views);
     storaged->old_changes = old_changes_new(storaged->loop, storaged->steps, storaged->store);
     storaged->watches = watches_new(storaged->wait_queue, storaged->old_changes, storaged->store);
-    storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
-    storaged->backups = backups_new(storaged->loop, storaged->store);
-    storaged->exports = exports_new(storaged->loop, storaged->store);
+    storaged->downloads = downloads_new(storaged->loop, storaged->store);
     storaged->scrub_steps =
         (struct scrub_steps){.worker = storaged->worker, .store = storaged->store};
     storaged->quota = (struct quota){.loop = storaged->loop,
@@ -56,9 +54,7 @@ int storaged_create_parts(struct storaged *storaged,
 void storaged_free_parts(struct storaged *storaged)
 {
     worker_free(storaged->worker);
-    snapshots_free(storaged->snapshots);
-    backups_free(storaged->backups);
-    exports_free(storaged->exports);
+    downloads_free(storaged->downloads);
     wait_queue_free(storaged->wait_queue);
     expiry_free(storaged->expiry);
     lock_waits_free(storaged->lock_waits);

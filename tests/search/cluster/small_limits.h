@@ -27,7 +27,7 @@ extern struct small_limits {
 
 #elif defined(SMALL_STORAGED)
 #include "storaged/history/recent.h"
-#include "storaged/serve/snapshots.h"
+#include "storaged/serve/downloads.h"
 #include "storaged/store/store.h"
 #include "storaged/tree/compact.h"
 #include "storaged/tree/pager_private.h"
@@ -41,8 +41,8 @@ extern struct small_limits {
 #define PAGER_GROW_PAGES_MIN small_limits.grow_pages
 #undef HISTORY_CHANGES_MAX
 #define HISTORY_CHANGES_MAX small_limits.recent_changes
-#undef SNAPSHOTS_CHUNK_BYTES
-#define SNAPSHOTS_CHUNK_BYTES small_limits.snapshot_chunk_bytes
+#undef DOWNLOADS_CHUNK_BYTES
+#define DOWNLOADS_CHUNK_BYTES small_limits.snapshot_chunk_bytes
 
 #elif defined(SMALL_SLOTS)
 #undef LIMIT_BUS_MEMORY_BYTES_PER_SLOT

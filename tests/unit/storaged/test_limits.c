@@ -254,7 +254,7 @@ START_TEST(test_limits_of_the_time_for_a_snapshot)
     caller_open(&caller);
     put_keys(1, 4);
     (void)harness_open_snapshot(&caller.harness, UINT32_MAX);
-    pass(SNAPSHOTS_MS_MAX - 1000);
+    pass(DOWNLOADS_IDLE_MS_MAX - 1000);
     ck_assert_uint_eq(views_open(store_pager(caller_store(&caller))), 1);
     pass(2000);
     ck_assert_uint_eq(views_open(store_pager(caller_store(&caller))), 0);
@@ -286,14 +286,14 @@ START_TEST(test_limits_of_time_do_not_end_copies_that_make_progress)
     bool is_last;
     caller_open(&caller);
     put_keys(2000, 1000);
-    uint64_t snapshot = harness_open_snapshot(&caller.harness, SNAPSHOTS_MS_MAX).view;
+    uint64_t snapshot = harness_open_snapshot(&caller.harness, DOWNLOADS_IDLE_MS_MAX).view;
     uint64_t exported = export_next(0, 0);
     for (uint32_t i = 0; i < 3; i++) {
-        pass(SNAPSHOTS_MS_MAX - 1000);
+        pass(DOWNLOADS_IDLE_MS_MAX - 1000);
         ck_assert_uint_eq(harness_read_chunk(&caller.harness, snapshot, i, &chunk, &is_last), 0);
         ck_assert_uint_eq(export_next(exported, i + 1), exported);
     }
-    pass(SNAPSHOTS_MS_MAX + 1000);
+    pass(DOWNLOADS_IDLE_MS_MAX + 1000);
     ck_assert_uint_eq(views_open(store_pager(caller_store(&caller))), 0);
     buffer_free(&chunk);
     end();

@@ -169,8 +169,7 @@ void backend_open(void)
     storaged.evaluations = evaluations_new(storaged.loop, storaged.wait_queue, storaged.store);
     storaged.old_changes = old_changes_new(storaged.loop, storaged.steps, storaged.store);
     storaged.watches = watches_new(storaged.wait_queue, storaged.old_changes, storaged.store);
-    storaged.backups = backups_new(storaged.loop, storaged.store);
-    storaged.exports = exports_new(storaged.loop, storaged.store);
+    storaged.downloads = downloads_new(storaged.loop, storaged.store);
     storaged.lock_waits = lock_waits_new(storaged.store);
     storaged.token_calls = token_calls_new(storaged.store);
     restart_scans();

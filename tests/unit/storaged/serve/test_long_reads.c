@@ -426,10 +426,11 @@ static uint16_t begin_backup(void)
 START_TEST(test_long_backups_that_were_forgotten_make_room)
 {
     open_with_jobs(1, 1);
-    for (unsigned i = 0; i < SNAPSHOTS_MAX; i++)
+    for (unsigned i = 0; i < DOWNLOADS_MAX; i++)
         ck_assert_uint_eq(begin_backup(), PROTO_STATUS_OK);
     ck_assert_uint_eq(begin_backup(), PROTO_STATUS_BUSY);
-    views_expire(store_pager(caller_store(&caller)), clock_monotonic_ms() + SNAPSHOTS_MS_MAX + 1);
+    views_expire(store_pager(caller_store(&caller)),
+                 clock_monotonic_ms() + DOWNLOADS_IDLE_MS_MAX + 1);
     ck_assert_uint_eq(begin_backup(), PROTO_STATUS_OK);
     caller_close(&caller);
 }

@@ -163,7 +163,7 @@ static struct bound {
     struct work max, found;
     unsigned calls;
 } bounds[KINDS] = {
-    [GETS] = {"gets", {48 * (uint64_t)LIMIT_BATCH_RECORDS_MAX, MIB + MEMTABLE_LOADS_MAX *MIB / 4}},
+    [GETS] = {"gets", {48 * (uint64_t)LIMIT_BATCH_RECORDS_MAX, MIB + MEMTABLE_LOADS_MAX * MIB / 4}},
     [RECENT] = {"recent changes", {80 * (uint64_t)8192, SOFT_BYTES}},
     /* An event may have a new and a previous value. */
     [OLD_CHANGES] = {"old changes",
@@ -171,7 +171,7 @@ static struct bound {
     [SCANS] = {"scans", {32 * (uint64_t)LIMIT_SCAN_CHUNK_RECORDS_MAX, SOFT_BYTES, TEXT_MAX}},
     [COUNTS] = {"counts", {6 * (uint64_t)LIMIT_SCAN_CHUNK_COUNT_MAX, SOFT_BYTES, TEXT_MAX}},
     [SIZES] = {"sizes", {32 * (uint64_t)LIMIT_SCAN_CHUNK_RECORDS_MAX}},
-    [BACKUPS] = {"backups", {32 * (uint64_t)SNAPSHOTS_RECORDS_MAX, SOFT_BYTES}},
+    [BACKUPS] = {"backups", {32 * (uint64_t)DOWNLOADS_RECORDS_MAX, SOFT_BYTES}},
     [LEASE_LISTS] = {"lease lists", {96 * (uint64_t)(LEASE_LIST_MAX + LEASE_KEYS_SHOWN_MAX)}},
     [LOCK_WAITS] = {"lock waits", {16 * (uint64_t)8192}},
 };

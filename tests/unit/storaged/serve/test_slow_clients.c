@@ -100,20 +100,20 @@ static void finish_archive(uint64_t index)
 
 START_TEST(test_slow_clients_leave_views_for_backups_and_snapshots)
 {
-    struct backup_part backups[SNAPSHOTS_MAX];
+    struct backup_part backups[DOWNLOADS_MAX];
     begin();
     for (unsigned i = 0; i < LIMIT_SCAN_VIEWS_MAX; i++)
         ck_assert_uint_eq(begin_scan(fronts[i % FRONTS]), PROTO_STATUS_OK);
     ck_assert_uint_eq(begin_scan(caller.client), PROTO_STATUS_BUSY);
     ck_assert_uint_eq(views_open(pager_memory(store_pager(node.store))), LIMIT_SCAN_VIEWS_MAX);
     overwrite();
-    for (unsigned i = 0; i < SNAPSHOTS_MAX; i++)
+    for (unsigned i = 0; i < DOWNLOADS_MAX; i++)
         backups[i] = read_backup(0, 0);
     ck_assert_uint_eq(read_backup(0, 0).status, PROTO_STATUS_BUSY);
-    for (unsigned i = 0; i < SNAPSHOTS_MAX; i++)
-        finish_snapshot(harness_open_snapshot(&caller.harness, SNAPSHOTS_MS_MAX));
+    for (unsigned i = 0; i < DOWNLOADS_MAX; i++)
+        finish_snapshot(harness_open_snapshot(&caller.harness, DOWNLOADS_IDLE_MS_MAX));
     finish_archive(begin_archive());
-    for (unsigned i = 0; i < SNAPSHOTS_MAX; i++)
+    for (unsigned i = 0; i < DOWNLOADS_MAX; i++)
         finish_backup(backups[i]);
     end();
 }
@@ -125,7 +125,7 @@ START_TEST(test_slow_clients_expire_before_backups_and_snapshots)
 {
     struct view *scans[2 * LIMIT_VIEWS_MAX];
     begin();
-    struct snapshot_opened snapshot = harness_open_snapshot(&caller.harness, SNAPSHOTS_MS_MAX);
+    struct snapshot_opened snapshot = harness_open_snapshot(&caller.harness, DOWNLOADS_IDLE_MS_MAX);
     struct backup_part backup = read_backup(0, 0);
     uint64_t index = begin_archive();
     HARNESS_UNTIL(&caller.harness, views_open(store_pager(node.store)) == 3);

@@ -31,8 +31,8 @@ START_TEST(test_snapshots_contain_each_record_once_in_limited_chunks)
     ck_assert_uint_gt(capture->end.keys, 30000);
     capture_check(capture);
     for (unsigned i = 0; i < capture->count; i++) {
-        ck_assert_uint_le(records_of(&capture->chunks[i]), SNAPSHOTS_RECORDS_MAX);
-        ck_assert_uint_le(capture->chunks[i].length, SNAPSHOTS_CHUNK_BYTES + (1 << 20) + 2048);
+        ck_assert_uint_le(records_of(&capture->chunks[i]), DOWNLOADS_RECORDS_MAX);
+        ck_assert_uint_le(capture->chunks[i].length, DOWNLOADS_CHUNK_BYTES + (1 << 20) + 2048);
     }
     ck_assert_uint_eq(views_open(store_pager(harness.storaged.store)), 0);
     capture_free(capture);
@@ -119,7 +119,7 @@ START_TEST(test_snapshots_do_not_change_while_writes_continue)
 {
     harness_up(20000);
     struct store *store = harness.storaged.store;
-    struct snapshot_opened opened = harness_open_snapshot(&harness, SNAPSHOTS_MS_MAX);
+    struct snapshot_opened opened = harness_open_snapshot(&harness, DOWNLOADS_IDLE_MS_MAX);
     struct capture *capture = memory_new_zeroed(1, sizeof(*capture));
     capture_head(&harness, &opened, capture);
     bool is_last = false;
@@ -163,12 +163,12 @@ START_TEST(test_snapshots_oldest_is_replaced_and_a_new_connection_ends_all)
 {
     struct buffer chunk = {0};
     bool is_last;
-    uint64_t views[SNAPSHOTS_MAX + 1];
+    uint64_t views[DOWNLOADS_MAX + 1];
     harness_up(10);
     struct pager *pager = store_pager(harness.storaged.store);
-    for (unsigned i = 0; i <= SNAPSHOTS_MAX; i++)
+    for (unsigned i = 0; i <= DOWNLOADS_MAX; i++)
         views[i] = harness_open_snapshot(&harness, 60000).view;
-    ck_assert_uint_eq(views_open(pager), SNAPSHOTS_MAX);
+    ck_assert_uint_eq(views_open(pager), DOWNLOADS_MAX);
     ck_assert_uint_eq(harness_read_chunk(&harness, views[0], 0, &chunk, &is_last),
                       PROTO_STATUS_NOT_FOUND);
     ck_assert_uint_eq(harness_read_chunk(&harness, views[1], 0, &chunk, &is_last), PROTO_STATUS_OK);
