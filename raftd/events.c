@@ -1,8 +1,4 @@
-/* What the modules of raftd report to each other. Each section contains the events of one module,
- * which its header declares, and passes them to the modules that need them.
- *
- * A module calls another one directly if it depends on it (raftd.h lists the modules in this
- * order). Only calls in the opposite direction are events. */
+/* Passes each event (events.h) to the modules that need it. */
 #include "raftd/raftd.h"
 
 #include "common/logger.h"
@@ -10,9 +6,7 @@
 #include "raftd/members/copy_mark.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* ---- consensus ---- */
 

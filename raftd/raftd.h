@@ -1,5 +1,5 @@
 /* The raftd daemon and its modules. A module may call those above it directly. It reports to those
- * below it with events (events.c).
+ * below it with events (events.h).
  *
  *   consensus      the Raft core with its log and hard state    (consensus.h)
  *   proposals      commands of httpd until they are answered    (proposals.h)

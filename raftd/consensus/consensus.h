@@ -23,43 +23,15 @@
 #include "raftd/core/raft.h"
 #include "raftd/disk/hard_state.h"
 #include "raftd/disk/log.h"
+#include "raftd/events.h"
 
 struct consensus;
-struct raftd;
 
 struct consensus_options {
     struct loop *loop;
     const struct config *config;
     struct raftd *raftd; /* receives the events */
 };
-
-/* ---- events ----
- *
- * What consensus reports to the modules above it. These functions are in raftd/events.c; a test
- * without raftd has its own. */
-
-/* Sends a message to a member. Everything that the message promises is already durable. */
-void events_send(struct raftd *raftd, const struct raft_message *message);
-/* The read with this number may be answered from a store that has applied `index`. */
-void events_on_read(struct raftd *raftd, uint64_t read, uint64_t index);
-/* The role, the leader or the term has changed. If this node is not the leader, all reads that were
- * not answered are void. */
-void events_on_role(struct raftd *raftd);
-/* The log does not contain the entries from this index on any more. */
-void events_on_truncated(struct raftd *raftd, uint64_t index);
-/* The leader has a different entry at `index`, where this node has a committed one: the cluster has
- * lost data. Called each time the leader repeats its message. */
-void events_on_contradiction(struct raftd *raftd, uint64_t index, uint64_t own_term,
-                             uint64_t leader_term);
-/* The store is about to be replaced, so no more entries may be applied. Returns false if applying
- * cannot be stopped now. */
-bool events_on_install(struct raftd *raftd);
-/* The replacement is over. */
-void events_on_install_ended(struct raftd *raftd, bool is_installed);
-/* This node does not belong to a cluster any more. The caller requests storaged's status. */
-void events_on_cluster_left(struct raftd *raftd);
-/* At turn end: the membership in force, or the identity of this node, has changed. */
-void events_on_members(struct raftd *raftd);
 
 /* ---- starting and stopping ---- */
 

@@ -74,8 +74,6 @@ struct seeds_options {
     const struct member_list *listed; /* in members_file */
     struct raftd *raftd;              /* receives the event */
 };
-/* The event, in raftd/events.c: this node must create the cluster. */
-void events_on_create(struct raftd *raftd);
 
 /* Whether this node shows its tls_cert to the seeds. If it needs certificates of its own clients, the others
  * usually do, too. */

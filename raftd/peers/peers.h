@@ -47,6 +47,7 @@
 #include "proto/status/snapshot_progress.h"
 #include "raftd/core/raft.h"
 #include "raftd/disk/membership.h"
+#include "raftd/events.h"
 
 #define PEERS_PING_MS 250u
 #define PEERS_PINGS_MAX 16u        /* in flight on a connection; no further one is sent */
@@ -65,7 +66,6 @@
 #define PEERS_KEYS_MS 500u /* from one check whether cluster_key_file has changed to the next */
 
 struct peers;
-struct raftd;
 
 /* This node, as its greetings describe it. If `number` is 0, it belongs to no cluster. */
 struct peers_self {
@@ -85,56 +85,6 @@ struct peers_options {
     uint64_t silence_ms;                 /* timeouts_silence_ms */
     struct raftd *raftd;                 /* receives the events */
 };
-
-/* ---- events ----
- *
- * What this module reports to those above it. These functions are in raftd/events.c; a test without
- * raftd has its own. They may call every function in this file except peers_free. */
-
-/* A message without entries from a member of this cluster. */
-void events_on_message(struct raftd *raftd, const struct raft_message *message);
-/* An APPEND with its entries (apply_entry, peer_entries_next). */
-void events_on_entries(struct raftd *raftd, const struct raft_message *message,
-                       struct message_list entries);
-/* SNAPSHOT_*, FORWARD or MEMBER_LIST from this member. The reply to a call is sent to request->route,
- * now or later. Returns -EPROTO if the body is invalid. */
-int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *request);
-/* Another raftd invites this node to its cluster. */
-void events_on_invite(struct raftd *raftd, const struct invite *invite,
-                      struct invited *ret_invited);
-/* A member has reported its addresses in a greeting. */
-void events_on_addresses(struct raftd *raftd, uint64_t number, const char *raft_address,
-                         const char *http_url);
-void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port);
-/* An unlisted node is still connected. Repeated every PEERS_PING_MS. */
-void events_on_unlisted(struct raftd *raftd, uint64_t number);
-/* `control` is new or no longer silent, so messages to this member arrive again. */
-void events_on_connected(struct raftd *raftd, uint64_t number);
-/* This member has fallen silent. Its calls go on waiting for their replies. */
-void events_on_silent(struct raftd *raftd, uint64_t number);
-/* The `bulk` connection to this member was lost or replaced, so entries in flight may be lost. */
-void events_on_disconnected(struct raftd *raftd, uint64_t number);
-/* The process of this member has ended. */
-void events_on_process_ended(struct raftd *raftd, uint64_t number);
-/* This member is receiving bytes of an entry or snapshot. */
-void events_on_bytes_arrived(struct raftd *raftd, uint64_t number);
-/* Entries for this member are late, but their connection still carries them. */
-void events_on_entries_late(struct raftd *raftd, uint64_t number);
-/* The messages REPORT and DIVERGED. */
-void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state);
-void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index);
-/* The clock of this member shows this time now. */
-void events_on_clock(struct raftd *raftd, uint64_t from, uint64_t time_ms);
-/* The message MEMBER_BARRIER. */
-void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier *message);
-/* The message SAMPLES. */
-void events_on_samples(struct raftd *raftd, uint64_t from, struct message_list samples);
-/* A leader reports that this node is not a member any more. */
-void events_on_removed(struct raftd *raftd, const struct peer_removed *removed);
-/* A member has proof that this node runs on a copy of another node's disk. */
-void events_on_copy(struct raftd *raftd);
-/* A member of another cluster considers this node a member of that cluster. */
-void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant);
 
 /* ---- connecting ---- */
 

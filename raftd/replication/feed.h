@@ -16,7 +16,6 @@
 
 #include "common/bus/bus.h"
 #include "proto/hello.h"
-#include "proto/raft/peer.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/replication/proposals.h"
 
@@ -43,22 +42,6 @@ struct feed_options {
     uint64_t idle_ms;
     struct raftd *raftd; /* receives the events */
 };
-
-/* ---- events: these functions are in raftd/events.c ---- */
-
-/* An answer of storaged, with the hash of its state. */
-void events_on_applied(struct raftd *raftd, const struct peer_state *state);
-/* A snapshot has replaced the store. */
-void events_on_store_replaced(struct raftd *raftd);
-/* storaged has greeted. */
-void events_on_storaged(struct raftd *raftd);
-/* Whether this node has caught up with a leader, and does not wait for a snapshot. */
-bool events_is_current(struct raftd *raftd);
-/* The process must exit: conure.db and raft/ do not belong together (-EBADMSG), or consensus cannot
- * start. */
-void events_on_failed(struct raftd *raftd, int code, const struct error *error);
-
-/* ---- the feed ---- */
 
 int feed_new(struct feed **ret_feed, const struct feed_options *options, struct error *error);
 void feed_free(struct feed *feed);

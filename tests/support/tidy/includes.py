@@ -106,6 +106,7 @@ ALLOWED = {
     "repl/shell": ["repl/client", "repl/commands", "common"],
     "repl": ["repl/client", "repl/commands", "repl/shell"],
 }
+UPWARD = {"raftd/consensus": "raftd/events.h", "raftd/peers": "raftd/events.h"}  # the only includes against that order
 # The subfolders of these are subjects, not layers. They count as their parent, also in the search for cycles.
 GROUPED = ["httpd/backend"]
 # Whose code a folder of httpd/ is; the first match counts. Each part may use only itself and SHARED.
@@ -235,7 +236,7 @@ def main():
             other = folder_of(included)
             if included not in texts and not included.endswith((".def", ".inc")):
                 errors.append(f'{file} includes "{included}": name the folder, as in "common/file.h"')
-            elif folder in ALLOWED and other != folder and other not in ALLOWED[folder]:
+            elif folder in ALLOWED and other not in [folder, *ALLOWED[folder]] and included != UPWARD.get(folder):
                 errors.append(f"{file} includes {included}, but {folder}/ may not include {other}/")
             elif folder in ALLOWED and other != folder and SOLE_USERS.get(other, file) != file:
                 errors.append(f"{file} includes {included}, but only {SOLE_USERS[other]} may include {other}/")

@@ -1,4 +1,4 @@
-/* What consensus reports (raftd/consensus/consensus.h), recorded for a test that has no raftd. Only
+/* What consensus reports (raftd/events.h), recorded for a test that has no raftd. Only
  * its main file may include this. */
 #pragma once
 
