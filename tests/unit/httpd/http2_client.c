@@ -205,6 +205,12 @@ void http2_client_turn(struct http2_client *client)
     receive_frames(client);
 }
 
+void http2_client_exchange(struct http2_client *client)
+{
+    receive_frames(client);
+    send_frames(client);
+}
+
 /* ---- calls ---- */
 
 static ssize_t read_body(nghttp2_session *session, int32_t id, uint8_t *into, size_t bytes_max,

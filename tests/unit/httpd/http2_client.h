@@ -46,6 +46,8 @@ void http2_client_use_tls(struct http2_client *client);
 void http2_client_close(struct http2_client *client);
 /* Sends, receives, and runs a turn of the event loop. */
 void http2_client_turn(struct http2_client *client);
+/* The same without a turn, for tests with many clients. */
+void http2_client_exchange(struct http2_client *client);
 
 /* `fields`: lines "name: value\n", or NULL. `body`: NULL if there is none. */
 void http2_call_begin(struct http2_call *call, struct http2_client *client, const char *method,

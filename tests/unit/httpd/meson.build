@@ -68,6 +68,8 @@ test('test_outbox', executable('test_outbox', 'http/test_outbox.c', 'http/http2_
   link_with: [front_fixture, http2_client, certificates], link_args: ['-Wl,--wrap=worker_submit', '-Wl,--wrap=worker_drain'],
   dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false),
   suite: ['unit', 'httpd', 'threads'], timeout: 300)
+test('test_decisions', executable('test_decisions', 'test_decisions.c', link_with: [front_fixture, http2_client],
+  dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd', 'thorough'], timeout: 300)
 subdir('etcd')
 
 # The whole library, so that the linker finds every function that it would need from api/ or report/.

@@ -20,3 +20,6 @@ foreach name : ['test_etcd_conditions', 'test_etcd_faults', 'test_etcd_grpc', 't
   unit_programs += {'unit/httpd/etcd' / name: binary}
   test(name, binary, suite: ['unit', 'httpd'], timeout: 120)
 endforeach
+test('test_etcd_decisions', executable('test_etcd_decisions', '../test_decisions.c', link_whole: etcd_fixture,
+  link_with: [front_fixture, http2_client], dependencies: [etcd_dep, http2_dep, check], implicit_include_directories: false),
+  suite: ['unit', 'httpd', 'thorough'], timeout: 300)
