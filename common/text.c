@@ -73,11 +73,6 @@ void text_format_time(uint64_t ms_since_1970, char into[32])
     strftime(into, 32, "%Y-%m-%dT%H:%M:%SZ", &parts);
 }
 
-static void append(struct buffer *into, const char *text)
-{
-    buffer_append(into, text, strlen(text));
-}
-
 /* ---- UTF-8 ---- */
 
 size_t utf8_length(const uint8_t *bytes, size_t left)
@@ -139,59 +134,6 @@ void text_append_escaped(struct buffer *into, const void *bytes, size_t length, 
         }
         at += taken;
     }
-}
-
-/* ---- JSON ---- */
-
-static bool is_plain(uint8_t byte)
-{
-    return byte >= 0x20 && byte != 0x7f && byte != '"' && byte != '\\';
-}
-
-static void append_json_escape(struct buffer *into, uint8_t byte)
-{
-    static const char names[] = "\"\\\n\r\t\b\f", escapes[] = "\"\\nrtbf",
-                      hex[] = "0123456789abcdef";
-    const char *name = byte ? strchr(names, byte) : NULL;
-    char pair[2] = {'\\', name ? escapes[name - names] : 0};
-    char escape[6] = {'\\', 'u', '0', '0', hex[byte >> 4], hex[byte & 15]};
-    if (name)
-        buffer_append(into, pair, sizeof(pair));
-    else
-        buffer_append(into, escape, sizeof(escape));
-}
-
-void json_append_escaped(struct buffer *into, const uint8_t *bytes, size_t length)
-{
-    for (size_t at = 0; at < length;) {
-        size_t end = at;
-        while (end < length && is_plain(bytes[end]))
-            end++;
-        buffer_append(into, bytes + at, end - at);
-        if (end < length)
-            append_json_escape(into, bytes[end++]);
-        at = end;
-    }
-}
-
-void json_append_string(struct buffer *into, const void *bytes, size_t length)
-{
-    append(into, "\"");
-    json_append_escaped(into, bytes, length);
-    append(into, "\"");
-}
-
-void json_append_name(struct buffer *into, const uint8_t *bytes, size_t length)
-{
-    append(into, length ? "\"" : "null");
-    for (size_t at = 0, taken; at < length; at += taken ? taken : 1) {
-        taken = utf8_length(bytes + at, length - at);
-        if (taken)
-            json_append_escaped(into, bytes + at, taken);
-        else
-            buffer_printf(into, "\\\\x%02x", bytes[at]);
-    }
-    append(into, length ? "\"" : "");
 }
 
 struct size_text size_text(double bytes, bool with_sign)

@@ -1,4 +1,4 @@
-/* Reads and formats numbers, and escapes text for terminals, logs and JSON. The launcher and its
+/* Reads and formats numbers, and escapes text for terminals and logs. The launcher and its
  * log use this module, so it needs only the C library. */
 #pragma once
 
@@ -38,17 +38,11 @@ unsigned utf8_terminal_control(const uint8_t *bytes, size_t left);
 void text_append_escaped(struct buffer *into, const void *bytes, size_t length, bool keep_lines,
                          int fd);
 
-/* Appends a JSON string with its quotes. The bytes must be valid UTF-8. */
-void json_append_string(struct buffer *into, const void *bytes, size_t length);
-/* The same without the quotes, for a part of a string. */
-void json_append_escaped(struct buffer *into, const uint8_t *bytes, size_t length);
-
-/* Appends any bytes as a JSON string for people, in which invalid UTF-8 is spelled \xNN. No bytes are
- * `null`. */
-void json_append_name(struct buffer *into, const uint8_t *bytes, size_t length);
-
 /* For example "54.7 KiB". With `with_sign`, a positive size begins with "+". */
 struct size_text {
     char text[32];
 };
 struct size_text size_text(double bytes, bool with_sign);
+
+/* As json_add_string with JSON_ALONE (json_writer.h). */
+void json_append_string(struct buffer *into, const void *bytes, size_t length);

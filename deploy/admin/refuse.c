@@ -3,6 +3,7 @@
 #include "deploy/admin/refuse.h"
 
 #include "common/clock.h"
+#include "common/json_writer.h"
 #include "common/process/inherit.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
@@ -35,20 +36,19 @@ static void on_terminate(int signal_number)
 static void make_response(const char *name, const char *why)
 {
     struct reason reason;
-    char body[LAUNCH_REFUSAL_BYTES_MAX * 3 / 4];
+    struct buffer body = {};
     if (!strcmp(why, PLAN_STOPPED))
         reason_set(&reason, BECAUSE(front_end_stopped), name, name);
     else
         reason_set(&reason, BECAUSE(front_end_fails), name, why);
-    int length = snprintf(body, sizeof(body),
-                          "{\"title\":\"Service Unavailable\",\"status\":503,"
-                          "\"detail\":\"%s\",\"code\":\"%s\"}\n",
-                          reason.text, reason.code);
+    JSON_LINE(&body, "title", "Service Unavailable", "status", 503u, "detail", reason.text, "code",
+              reason.code);
     snprintf(response, sizeof(response),
              "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\n"
-             "Content-Length: %d\r\nCache-Control: no-store\r\nRetry-After: 1\r\n"
-             "Connection: close\r\n\r\n%s",
-             length, body);
+             "Content-Length: %zu\r\nCache-Control: no-store\r\nRetry-After: 1\r\n"
+             "Connection: close\r\n\r\n%.*s",
+             body.length, (int)body.length, (const char *)body.bytes);
+    buffer_free(&body);
 }
 
 /* Returns false if the connection must be closed. */

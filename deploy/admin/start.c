@@ -7,6 +7,7 @@
 #include "common/config/owners.h"
 #include "common/config/token_text.h"
 #include "common/datadir.h"
+#include "common/json_writer.h"
 #include "common/logger.h"
 #include "common/process/daemon.h"
 #include "common/process/listen.h"
@@ -25,7 +26,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -163,8 +163,8 @@ void start_describe(const struct config *config, const int fds[KINDS_COUNT], str
     config_address_format(&config->http_address, address, sizeof(address));
     snprintf(plan->log_fields, sizeof(plan->log_fields), "node_id=%s http_addr=%s", config->node_id,
              address);
-    snprintf(plan->status_fields, sizeof(plan->status_fields), "\"node_id\":\"%s\"",
-             config->node_id);
+    struct buffer status = {};
+    JSON_BEGIN(&status, JSON_ALONE, "node_id", config->node_id);
     snprintf(plan->config_path, sizeof(plan->config_path), "%s", config->file_as_named);
     plan->heartbeat_ms = config->heartbeat_interval_ms;
     for (unsigned i = 0; i < KINDS_COUNT; i++) {
@@ -180,11 +180,12 @@ void start_describe(const struct config *config, const int fds[KINDS_COUNT], str
                      "this node has no %s, because %s is not set", kind->name, kind->address_key);
         if (fds[i] < 0)
             continue;
-        size_t length = strlen(plan->status_fields); /* names and addresses need no escaping */
         config_address_format(kinds_address(kind, config), address, sizeof(address));
-        snprintf(plan->status_fields + length, sizeof(plan->status_fields) - length,
-                 ",\"%s\":\"%s\"", kind->address_key, address);
+        JSON_ADD(&status, kind->address_key, address);
     }
+    snprintf(plan->status_fields, sizeof(plan->status_fields), "%.*s", (int)status.length - 1,
+             (const char *)status.bytes + 1);
+    buffer_free(&status);
 }
 
 /* Returns only if it fails. */

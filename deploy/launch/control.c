@@ -8,8 +8,8 @@
 #include "deploy/launch/control.h"
 
 #include "common/datadir.h"
+#include "common/json_writer.h"
 #include "common/logger.h"
-#include "common/text.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -47,9 +47,7 @@ static void call_send(struct control_call *call, struct buffer *text)
 static void respond(struct control_call *call, bool ok, const char *message)
 {
     struct buffer text = {0};
-    buffer_printf(&text, "{\"ok\":%s,\"message\":", ok ? "true" : "false");
-    json_append_string(&text, message, strlen(message));
-    buffer_printf(&text, "}\n");
+    JSON_LINE(&text, "ok", ok, "message", message);
     call_send(call, &text);
 }
 
@@ -105,22 +103,27 @@ static void on_late(void *context)
 
 /* ---- status ---- */
 
+static void append_figure(struct buffer *into, const char *name, bool is_known, uint64_t figure)
+{
+    if (is_known)
+        JSON_ADD(into, name, figure);
+    else
+        JSON_ADD(into, name, nullptr);
+}
+
 static void append_process(struct buffer *into, const char *state, pid_t pid, uint64_t uptime_ms)
 {
-    char path[40], bytes[24] = "null";
-    unsigned long long pages;
+    char path[40];
+    unsigned long long pages = 0;
     snprintf(path, sizeof(path), "/proc/%ld/statm", (long)pid);
     FILE *file = pid ? fopen(path, "re") : NULL;
-    if (file && fscanf(file, "%*u %llu", &pages) == 1)
-        snprintf(bytes, sizeof(bytes), "%llu", pages * (unsigned)getpagesize());
+    bool has_pages = file && fscanf(file, "%*u %llu", &pages) == 1;
     if (file)
         (void)fclose(file);
-    if (pid)
-        buffer_printf(into, "\"state\":\"%s\",\"pid\":%ld,\"uptime_ms\":%llu,\"rss_bytes\":%s",
-                      state, (long)pid, (unsigned long long)uptime_ms, bytes);
-    else
-        buffer_printf(into, "\"state\":\"%s\",\"pid\":null,\"uptime_ms\":null,\"rss_bytes\":null",
-                      state);
+    JSON_ADD(into, "state", state);
+    append_figure(into, "pid", pid, (uint64_t)pid);
+    append_figure(into, "uptime_ms", pid, uptime_ms);
+    append_figure(into, "rss_bytes", has_pages, pages * (unsigned)getpagesize());
 }
 
 static void send_status(const struct node *node, struct control_call *call)
@@ -128,27 +131,30 @@ static void send_status(const struct node *node, struct control_call *call)
     struct buffer text = {0};
     uint64_t now_ms = loop_now_ms(node->loop);
     const char *state = node->is_announced ? "ready" : "starting";
-    buffer_printf(&text, "{%s,\"launch\":{", node->plan->status_fields);
+    json_begin_object(&text, JSON_ALONE);
+    json_add_raw(&text, JSON_ALONE, bytes_of_text(node->plan->status_fields));
+    json_begin_object(&text, "launch");
     append_process(&text, node->phase == NODE_STOPPING ? "stopping" : state, getpid(),
                    now_ms - node->begun_ms);
-    buffer_printf(&text, "},\"daemons\":[");
+    json_end_object(&text);
+    json_begin_array(&text, "daemons");
     for (unsigned i = 0; i < node->services_count; i++) {
         const struct service *service = &node->services[i];
         uint64_t due_ms = service->timer.due_ms;
         if (service->is_surplus && !service->pid)
             continue;
-        buffer_printf(&text, "%s{\"name\":\"%s\",", i ? "," : "", service->name);
+        JSON_BEGIN(&text, JSON_ELEMENT, "name", service->name);
         append_process(&text, state_name(service->state), service->pid,
                        now_ms - service->started_ms);
-        buffer_printf(&text, ",\"restarts\":%u", service->plan.restarts);
+        JSON_ADD(&text, "restarts", service->plan.restarts);
         if (service->last_exit[0])
-            buffer_printf(&text, ",\"last_exit\":\"%s\"", service->last_exit);
+            JSON_ADD(&text, "last_exit", service->last_exit);
         if (service->state == STATE_BACKOFF)
-            buffer_printf(&text, ",\"retry_in_ms\":%llu",
-                          (unsigned long long)(due_ms > now_ms ? due_ms - now_ms : 0));
-        buffer_printf(&text, "}");
+            JSON_ADD(&text, "retry_in_ms", due_ms > now_ms ? due_ms - now_ms : 0);
+        json_end_object(&text);
     }
-    buffer_printf(&text, "]}\n");
+    json_end_array(&text);
+    json_end_line(&text);
     call_send(call, &text);
 }
 

@@ -1,6 +1,7 @@
 #include "httpd/api/delete_range.h"
 
 #include "common/buffer.h"
+#include "common/json_writer.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/range.h"
 #include "httpd/backend/auth/access.h"
@@ -33,8 +34,7 @@ static void answer_deleted(struct request *request, uint64_t count, uint64_t rev
 {
     struct buffer body = {0};
     request->busy.load.keys += count;
-    buffer_printf(&body, "{\"deleted\":%llu,\"revision\":%llu}\n", (unsigned long long)count,
-                  (unsigned long long)revision);
+    JSON_LINE(&body, "deleted", count, "revision", revision);
     request_answer(request, HTTP_OK, reply_transaction(&body, revision));
 }
 

@@ -1,6 +1,6 @@
 #include "httpd/api/lease_lists.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/range.h"
@@ -21,8 +21,8 @@ typedef unsigned append_fn(struct buffer *into, struct message_list *list,
 
 static void append_times(struct buffer *into, const struct listed_lease *lease)
 {
-    buffer_printf(into, "\"ttl_s\":%.11g,\"remaining_s\":%.11g", (double)lease->ttl_ms / 1000,
-                  (double)lease->remaining_ms / 1000);
+    json_add_seconds(into, "ttl_s", lease->ttl_ms);
+    json_add_seconds(into, "remaining_s", lease->remaining_ms);
 }
 
 static unsigned append_leases(struct buffer *into, struct message_list *list,
@@ -30,78 +30,56 @@ static unsigned append_leases(struct buffer *into, struct message_list *list,
 {
     unsigned count = 0;
     for (; lease_listed_next(list, ret_last); count++) {
-        buffer_printf(into, "{\"id\":%llu,", (unsigned long long)ret_last->id);
+        JSON_BEGIN(into, JSON_ALONE, "id", ret_last->id);
         append_times(into, ret_last);
-        buffer_printf(into, ",\"keys_count\":%u}\n", ret_last->keys_count);
+        JSON_ADD(into, "keys_count", ret_last->keys_count);
+        json_end_line(into);
     }
     return count;
 }
 
-static void append_client(struct buffer *into, const struct listed_lease *lease)
+void lease_lists_append_client(struct buffer *into, const struct listed_lease *lease, bool is_owner)
 {
-    if (lease->client_bytes) {
-        buffer_printf(into, ",");
-        json_append_bytes(into, "client", lease->client, lease->client_bytes);
+    JSON_BEGIN(into, is_owner ? "owner" : JSON_ELEMENT, "lease", lease->id);
+    if (is_owner) {
+        JSON_ADD(into, "fence", lease->fence);
+        append_times(into, lease);
     }
-    buffer_printf(into, "}");
+    if (lease->client_bytes)
+        json_add_bytes(into, "client", lease->client, lease->client_bytes);
+    json_end_object(into);
 }
 
-void lease_lists_append_owner(struct buffer *into, const struct listed_lease *owner)
-{
-    buffer_printf(into, "{\"lease\":%llu,\"fence\":%llu,", (unsigned long long)owner->id,
-                  (unsigned long long)owner->fence);
-    append_times(into, owner);
-    append_client(into, owner);
-}
-
-void lease_lists_append_waiting(struct buffer *into, const struct listed_lease *waiting)
-{
-    buffer_printf(into, "{\"lease\":%llu", (unsigned long long)waiting->id);
-    append_client(into, waiting);
-}
-
-/* The line of a lock, up to its queue. */
-static void begin_lock(struct buffer *into, const struct listed_lease *owner)
-{
-    buffer_printf(into, "{");
-    json_append_bytes(into, "name", owner->lock, owner->lock_bytes);
-    buffer_printf(into, ",\"owner\":");
-    lease_lists_append_owner(into, owner);
-    buffer_printf(into, ",\"queue\":[");
-}
-
+/* The owner of a lock has its name, and is followed by its queue. */
 static unsigned append_locks(struct buffer *into, struct message_list *list,
                              struct listed_lease *ret_last)
 {
     struct listed_lease lease;
-    const char *separator = "";
     unsigned count = 0;
-    while (lease_listed_next(list, &lease)) {
-        if (lease.lock_bytes) {
-            buffer_printf(into, "%s", count++ ? "]}\n" : "");
-            begin_lock(into, &lease);
-            *ret_last = lease;
-            separator = "";
-        } else {
-            buffer_printf(into, "%s", separator);
-            lease_lists_append_waiting(into, &lease);
-            separator = ",";
-        }
+    for (bool has_next = lease_listed_next(list, &lease); has_next; count++) {
+        *ret_last = lease;
+        json_begin_object(into, JSON_ALONE);
+        json_add_bytes(into, "name", lease.lock, lease.lock_bytes);
+        lease_lists_append_client(into, &lease, true);
+        json_begin_array(into, "queue");
+        while ((has_next = lease_listed_next(list, &lease)) && !lease.lock_bytes)
+            lease_lists_append_client(into, &lease, false);
+        json_end_array(into);
+        json_end_line(into);
     }
-    buffer_printf(into, "%s", count ? "]}\n" : "");
     return count;
 }
 
 static void append_end(struct buffer *into, unsigned count, const struct listed_lease *next)
 {
-    buffer_printf(into, "{\"count\":%u,\"more\":%s,", count, next ? "true" : "false");
+    JSON_BEGIN(into, JSON_ALONE, "count", count, "more", (bool)next);
     if (!next)
-        buffer_printf(into, "\"next\":null");
+        JSON_ADD(into, "next", nullptr);
     else if (next->lock_bytes)
-        json_append_bytes(into, "next", next->lock, next->lock_bytes);
+        json_add_bytes(into, "next", next->lock, next->lock_bytes);
     else
-        buffer_printf(into, "\"next\":%llu", (unsigned long long)next->id);
-    buffer_printf(into, "}\n");
+        JSON_ADD(into, "next", next->id);
+    json_end_line(into);
 }
 
 /* ---- the answer ---- */

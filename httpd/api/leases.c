@@ -1,6 +1,6 @@
 #include "httpd/api/leases.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/ttl.h"
@@ -53,8 +53,9 @@ static void answer_write(struct request *request, const struct result_record *re
     } else if (result.status != PROTO_STATUS_OK) {
         answer_failure(request, result.status);
     } else if (ttl_ms) {
-        buffer_printf(&body, "{\"id\":%llu,\"ttl_s\":%.11g}\n", (unsigned long long)result.revision,
-                      (double)ttl_ms / 1000);
+        JSON_BEGIN(&body, JSON_ALONE, "id", result.revision);
+        json_add_seconds(&body, "ttl_s", ttl_ms);
+        json_end_line(&body);
         request_answer(request, HTTP_OK, reply_transaction(&body, result.revision));
     } else {
         request_answer(request, HTTP_OK, reply_written(record->index, false));
@@ -76,13 +77,13 @@ static bool is_renewal(const struct request *request)
 static void append_keys(struct buffer *into, struct message_list *keys)
 {
     struct lease_key key;
-    buffer_printf(into, ",\"keys\":[");
-    for (bool is_first = true; lease_ok_next(keys, &key); is_first = false) {
-        buffer_printf(into, is_first ? "{" : ",{");
-        json_append_bytes(into, "key", key.key, key.key_bytes);
-        buffer_printf(into, "}");
+    json_begin_array(into, "keys");
+    while (lease_ok_next(keys, &key)) {
+        json_begin_object(into, JSON_ELEMENT);
+        json_add_bytes(into, "key", key.key, key.key_bytes);
+        json_end_object(into);
     }
-    buffer_printf(into, "]");
+    json_end_array(into);
 }
 
 static void answer_lease(struct request *request, const struct lease_reply *reply,
@@ -94,12 +95,13 @@ static void answer_lease(struct request *request, const struct lease_reply *repl
         request_answer_problem(request, &problem);
         return;
     }
-    buffer_printf(&body, "{\"id\":%llu,\"ttl_s\":%.11g,\"remaining_s\":%.11g,\"keys_count\":%u",
-                  (unsigned long long)lease_of(request)->id, (double)reply->ttl_ms / 1000,
-                  (double)reply->remaining_ms / 1000, reply->keys_count);
+    JSON_BEGIN(&body, JSON_ALONE, "id", lease_of(request)->id);
+    json_add_seconds(&body, "ttl_s", reply->ttl_ms);
+    json_add_seconds(&body, "remaining_s", reply->remaining_ms);
+    JSON_ADD(&body, "keys_count", reply->keys_count);
     if (!is_renewal(request))
         append_keys(&body, keys);
-    buffer_printf(&body, "}\n");
+    json_end_line(&body);
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 

@@ -1,5 +1,6 @@
 #include "httpd/api/lock_waits.h"
 
+#include "common/json_writer.h"
 #include "common/logger.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/httpd.h"
@@ -125,8 +126,7 @@ void lock_waits_abandon(struct lock_wait *wait)
 void lock_answer_owner(struct request *request, uint64_t lease, uint64_t fence)
 {
     struct buffer body = {0};
-    buffer_printf(&body, "{\"fence\":%llu,\"lease\":%llu}\n", (unsigned long long)fence,
-                  (unsigned long long)lease);
+    JSON_LINE(&body, "fence", fence, "lease", lease);
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 

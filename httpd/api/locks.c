@@ -1,5 +1,6 @@
 #include "httpd/api/locks.h"
 
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "common/utf8.h"
 #include "httpd/api/answer.h"
@@ -124,23 +125,21 @@ void locks_serve_acquire(struct request *request)
 static void answer_lock(struct request *request, struct message_list leases)
 {
     struct listed_lease lease;
-    struct buffer body = {0}, queue = {0};
-    const char *separator = "";
-    buffer_printf(&body, "{\"owner\":");
+    struct buffer body = {};
+    json_begin_object(&body, JSON_ALONE);
     if (lease_listed_next(&leases, &lease))
-        lease_lists_append_owner(&body, &lease);
+        lease_lists_append_client(&body, &lease, true);
     else
-        buffer_printf(&body, "null");
-    buffer_printf(&body, ",\"waiting\":[");
-    for (; lease_listed_next(&leases, &lease); separator = ",") {
-        buffer_printf(&body, "%s", separator);
-        lease_lists_append_waiting(&body, &lease);
-        buffer_printf(&queue, "%s%llu", separator, (unsigned long long)lease.id);
-    }
-    buffer_printf(&body, "],\"queue\":[");
-    buffer_append(&body, queue.bytes, queue.length);
-    buffer_printf(&body, "]}\n");
-    buffer_free(&queue);
+        JSON_ADD(&body, "owner", nullptr);
+    json_begin_array(&body, "waiting");
+    for (struct message_list waiting = leases; lease_listed_next(&waiting, &lease);)
+        lease_lists_append_client(&body, &lease, false);
+    json_end_array(&body);
+    json_begin_array(&body, "queue");
+    while (lease_listed_next(&leases, &lease))
+        JSON_ADD(&body, JSON_ELEMENT, lease.id);
+    json_end_array(&body);
+    json_end_line(&body);
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 

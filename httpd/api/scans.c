@@ -1,7 +1,7 @@
 #include "httpd/api/scans.h"
 
 #include "common/clock.h"
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/httpd.h"
@@ -54,18 +54,16 @@ struct scan {
 static void add_line_end(struct scan *scan)
 {
     struct buffer *text = &scan->parts.out.text;
-    char time[32], field[16 + TEXT_NUMBER_BYTES];
-    char *end = text_write_number(stpcpy(field, ",\"revision\":"), scan->record.revision);
-    buffer_append(text, field, (size_t)(end - field));
+    JSON_ADD(text, "revision", scan->record.revision);
     if (scan->record.lineage.lease)
-        buffer_printf(text, ",\"lease\":%llu", (unsigned long long)scan->record.lineage.lease);
+        JSON_ADD(text, "lease", scan->record.lineage.lease);
     if (scan->flags & SCAN_VERSIONS) {
-        text_format_time(scan->record.time_ms, time);
-        buffer_printf(text, scan->record.time_ms ? ",\"time\":\"%s\"" : ",\"time\":null", time);
-        buffer_printf(text, ",\"author\":");
-        json_append_name(text, scan->record.author, scan->record.author_bytes);
+        json_add_time(text, "time", scan->record.time_ms);
+        json_add_label(text, "author", scan->record.author, scan->record.author_bytes);
     }
-    buffer_append(text, "}\n\n", scan->events ? 3 : 2);
+    json_end_line(text);
+    if (scan->events)
+        buffer_append(text, "\n", 1);
 }
 
 static void add_record(struct scan *scan)
@@ -74,29 +72,29 @@ static void add_record(struct scan *scan)
     struct buffer *text = &scan->parts.out.text;
     if (scan->events)
         buffer_printf(text, "event: put\ndata: ");
-    buffer_append(text, "{", 1);
+    json_begin_object(text, JSON_ALONE);
     if (!record->revision) {
-        json_append_bytes(text, "folder", record->key, record->key_bytes);
-        buffer_append(text, "}\n", 2);
+        json_add_bytes(text, "folder", record->key, record->key_bytes);
+        json_end_line(text);
         return;
     }
-    json_append_bytes(text, "key", record->key, record->key_bytes);
+    json_add_bytes(text, "key", record->key, record->key_bytes);
     if (record->deletion)
-        buffer_printf(text, ",\"deleted\":true%s",
-                      record->deletion == WATCH_EXPIRE ? ",\"expired\":true" : "");
+        JSON_ADD(text, "deleted", true);
+    if (record->deletion == WATCH_EXPIRE)
+        JSON_ADD(text, "expired", true);
     if (record->deletion || scan->flags & SCAN_KEYS_ONLY) {
         add_line_end(scan);
         return;
     }
-    buffer_append(text, ",", 1);
-    scan->value = json_bytes_begin(text, "value", record->value, record->value_bytes);
+    scan->value = json_begin_bytes(text, "value", record->value, record->value_bytes);
     scan->is_in_value = true;
 }
 
 static void add_value(struct scan *scan)
 {
     scan->is_in_value =
-        json_bytes_more(&scan->value, &scan->parts.out.text, HTTPD_STREAM_STEP_BYTES);
+        json_more_bytes(&scan->parts.out.text, &scan->value, HTTPD_STREAM_STEP_BYTES);
     if (!scan->is_in_value)
         add_line_end(scan);
 }
@@ -105,13 +103,13 @@ static void add_last_line(struct scan *scan)
 {
     const struct scan_chunk_head *head = &scan->head;
     struct buffer *text = &scan->parts.out.text;
-    buffer_printf(text, "{\"count\":%llu,\"more\":%s,", (unsigned long long)head->keys,
-                  head->more ? "true" : "false");
+    JSON_BEGIN(text, JSON_ALONE, "count", head->keys, "more", head->more);
     if (head->more)
-        json_append_bytes(text, "next", scan->last_key, scan->last_key_bytes);
+        json_add_bytes(text, "next", scan->last_key, scan->last_key_bytes);
     else
-        buffer_printf(text, "\"next\":null");
-    buffer_printf(text, ",\"revision\":%llu}\n", (unsigned long long)head->index);
+        JSON_ADD(text, "next", nullptr);
+    JSON_ADD(text, "revision", head->index);
+    json_end_line(text);
 }
 
 static void add_progress(struct scan *scan)
@@ -120,8 +118,7 @@ static void add_progress(struct scan *scan)
     if (now_ms < scan->progress_due_ms)
         return;
     scan->progress_due_ms = now_ms + PROGRESS_MS;
-    buffer_printf(&scan->parts.out.text, "{\"progress\":%llu}\n",
-                  (unsigned long long)scan->head.keys);
+    JSON_LINE(&scan->parts.out.text, "progress", scan->head.keys);
 }
 
 static void add_failure(struct scan *scan)
@@ -139,9 +136,7 @@ static void add_failure(struct scan *scan)
                           "much was written meanwhile; try again, or use a longer prefix"
                         : "the client read too slowly and the scan was aborted; continue with "
                           "after=<last key>, and use a limit");
-    char *line = problem_render(&problem);
-    buffer_append(&scan->parts.out.text, line, strlen(line));
-    free(line);
+    problem_append(&scan->parts.out.text, &problem);
 }
 
 /* ---- chunks ---- */

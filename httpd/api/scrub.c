@@ -1,6 +1,6 @@
 #include "httpd/api/scrub.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "httpd/api/answer.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/daemons/rpc.h"
@@ -23,15 +23,13 @@ static void on_report(void *context, unsigned status, struct wire_reader *body)
         answer_unavailable(request, "raftd does not answer on this node");
         return;
     }
-    buffer_printf(&text, "{\"node_id\":\"%s\",\"state\":\"%s\"", request->front->config->node_id,
-                  states[report.state]);
+    json_begin_object(&text, JSON_ALONE);
+    JSON_ADD(&text, "node_id", request->front->config->node_id, "state", states[report.state]);
     if (report.state != SCRUB_NONE)
-        buffer_printf(&text, ",\"id\":\"%016llx\"", (unsigned long long)report.id);
-    if (report.reason.text[0]) {
-        buffer_printf(&text, ",");
-        json_append_bytes(&text, "reason", report.reason.text, strlen(report.reason.text));
-    }
-    buffer_printf(&text, "}\n");
+        json_add_printf(&text, "id", "%016llx", (unsigned long long)report.id);
+    if (report.reason.text[0])
+        json_add_bytes(&text, "reason", report.reason.text, strlen(report.reason.text));
+    json_end_line(&text);
     request_answer(request, HTTP_OK, reply_json(&text));
 }
 

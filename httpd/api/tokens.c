@@ -1,7 +1,7 @@
 #include "httpd/api/tokens.h"
 
 #include "common/json.h"
-#include "common/text.h"
+#include "common/json_writer.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/range.h"
 #include "httpd/backend/auth/access.h"
@@ -30,40 +30,38 @@ struct token_write {
 static void append_prefixes(struct buffer *into, const struct token *token, uint8_t right,
                             const char *name)
 {
-    bool is_first = true;
-    buffer_printf(into, ",\"%s\":[", name);
+    json_begin_array(into, name);
     for (unsigned i = 0; i < token->prefixes_count; i++) {
         const struct token_prefix *prefix = &token->prefixes[i];
-        if (prefix->right != right)
-            continue;
-        buffer_printf(into, "%s", is_first ? "" : ",");
-        json_append_string(into, prefix->prefix, prefix->prefix_bytes);
-        is_first = false;
+        if (prefix->right == right)
+            json_add_string(into, JSON_ELEMENT, prefix->prefix, prefix->prefix_bytes);
     }
-    buffer_printf(into, "]");
+    json_end_array(into);
 }
 
 static void append_rights(struct buffer *into, const struct token *token)
 {
     append_prefixes(into, token, TOKEN_READ, "read");
     append_prefixes(into, token, TOKEN_WRITE, "write");
-    buffer_printf(into, ",\"cluster\":%s,\"tokens\":%s",
-                  token->rights & TOKEN_CLUSTER ? "true" : "false",
-                  token->rights & TOKEN_TOKENS ? "true" : "false");
+    JSON_ADD(into, "cluster", (bool)(token->rights & TOKEN_CLUSTER));
+    JSON_ADD(into, "tokens", (bool)(token->rights & TOKEN_TOKENS));
 }
 
 void tokens_serve_list(struct request *request)
 {
     const struct token *token;
     struct buffer body = {0};
-    buffer_printf(&body, "{\"tokens\":[");
+    json_begin_object(&body, JSON_ALONE);
+    json_begin_array(&body, "tokens");
     for (unsigned i = 0; (token = access_token_at(request->front, i)); i++) {
-        buffer_printf(&body, "%s{\"id\":\"%s\"", i ? "," : "", token->id);
+        JSON_BEGIN(&body, JSON_ELEMENT, "id", token->id);
         append_rights(&body, token);
-        buffer_printf(&body, "}");
+        json_end_object(&body);
     }
-    buffer_printf(&body, "]%s}\n",
-                  access_accounts(request->front)->state.is_enabled ? ",\"etcd_auth\":true" : "");
+    json_end_array(&body);
+    if (access_accounts(request->front)->state.is_enabled)
+        JSON_ADD(&body, "etcd_auth", true);
+    json_end_line(&body);
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 
@@ -76,13 +74,12 @@ void tokens_serve_own(struct request *request)
     const char *name = access_client_name(request);
     const struct token *token = access_token_of(request);
     struct buffer body = {0};
-    buffer_printf(&body, "{\"id\":");
-    json_append_string(&body, (const uint8_t *)name, strlen(name));
+    JSON_BEGIN(&body, JSON_ALONE, "id", name);
     if (request->token == TOKEN_ADMIN || (!request->token && !access_is_certain(request)))
         token = &all;
     if (token)
         append_rights(&body, token);
-    buffer_printf(&body, "}\n");
+    json_end_line(&body);
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 
@@ -192,8 +189,9 @@ static void answer_changed(struct request *request)
     const struct token_write *write = write_of(request);
     struct buffer body = {0};
     if (is_create(request)) {
-        buffer_printf(&body, "{\"id\":\"%s\",\"token\":\"" TOKEN_TEXT_PREFIX "%s_%s\"}\n",
-                      write->token.id, write->token.id, write->secret);
+        JSON_BEGIN(&body, JSON_ALONE, "id", write->token.id);
+        json_add_printf(&body, "token", TOKEN_TEXT_PREFIX "%s_%s", write->token.id, write->secret);
+        json_end_line(&body);
         request_answer(request, HTTP_OK, reply_transaction(&body, write->index));
     } else {
         request_answer(request, HTTP_OK, reply_written(write->index, false));

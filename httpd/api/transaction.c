@@ -1,6 +1,6 @@
 #include "httpd/api/transaction.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/transaction_read.h"
 #include "httpd/backend/auth/access.h"
@@ -34,33 +34,30 @@ static void on_sent(struct request *request)
 
 /* ---- the answer ---- */
 
-static const char *bool_text(bool yes)
-{
-    return yes ? "true" : "false";
-}
-
 static void append_get(struct buffer *into, const struct txn_result_record *record)
 {
-    buffer_printf(into, "{\"get\":{");
-    json_append_bytes(into, "key", record->key, record->key_bytes);
-    buffer_printf(into, ",\"exists\":%s", bool_text(record->existed));
+    json_add_bytes(into, "key", record->key, record->key_bytes);
+    JSON_ADD(into, "exists", record->existed);
     if (record->existed) {
-        buffer_printf(into, ",");
-        json_append_bytes(into, "value", record->value, record->value_bytes);
-        buffer_printf(into, ",\"revision\":%llu", (unsigned long long)record->revision);
+        json_add_bytes(into, "value", record->value, record->value_bytes);
+        JSON_ADD(into, "revision", record->revision);
     }
-    buffer_printf(into, "}}");
 }
 
 static void append_result(struct buffer *into, const struct txn_result_record *record)
 {
+    json_begin_object(into, JSON_ELEMENT);
+    json_begin_object(into, record->kind == TXN_GET   ? "get"
+                            : record->kind == TXN_PUT ? "put"
+                                                      : "delete");
+    if (record->kind == TXN_PUT)
+        JSON_ADD(into, "revision", record->revision);
     if (record->kind == TXN_GET)
         append_get(into, record);
-    else if (record->kind == TXN_PUT)
-        buffer_printf(into, "{\"put\":{\"revision\":%llu,\"existed\":%s}}",
-                      (unsigned long long)record->revision, bool_text(record->existed));
     else
-        buffer_printf(into, "{\"delete\":{\"existed\":%s}}", bool_text(record->existed));
+        JSON_ADD(into, "existed", record->existed);
+    json_end_object(into);
+    json_end_object(into);
 }
 
 static void answer_results(struct request *request, const struct txn_result_head *head,
@@ -68,14 +65,12 @@ static void answer_results(struct request *request, const struct txn_result_head
 {
     struct buffer body = {0};
     struct txn_result_record record;
-    buffer_printf(&body, "{\"succeeded\":%s,\"revision\":%llu,\"results\":[",
-                  bool_text(head->succeeded), (unsigned long long)head->index);
-    for (bool is_first = true; txn_result_next(&list, &record); is_first = false) {
-        if (!is_first)
-            buffer_printf(&body, ",");
+    JSON_BEGIN(&body, JSON_ALONE, "succeeded", head->succeeded, "revision", head->index);
+    json_begin_array(&body, "results");
+    while (txn_result_next(&list, &record))
         append_result(&body, &record);
-    }
-    buffer_printf(&body, "]}\n");
+    json_end_array(&body);
+    json_end_line(&body);
     request_answer(request, HTTP_OK, reply_transaction(&body, head->index));
 }
 

@@ -1,8 +1,5 @@
 #include "httpd/api/usage.h"
-
-#include "common/json_bytes.h"
-
-#include <inttypes.h>
+#include "common/json_writer.h"
 
 /* With the folder "/", this reaches /registry/pods/. */
 #define DEFAULT_DEPTH 3u
@@ -60,10 +57,11 @@ bool usage_take_summary(struct message_list *records, struct usage_summary *ret_
 
 static void append_sum(struct buffer *into, const struct usage_sum *sum, bool is_growth)
 {
-    buffer_printf(into, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64, sum->keys, sum->bytes);
-    if (is_growth)
-        buffer_printf(into, ",\"keys_grown\":%" PRId64 ",\"bytes_grown\":%" PRId64,
-                      (int64_t)(sum->keys - sum->old_keys), usage_growth(sum));
+    JSON_ADD(into, "keys", sum->keys, "bytes", sum->bytes);
+    if (!is_growth)
+        return;
+    JSON_ADD(into, "keys_grown", (int64_t)(sum->keys - sum->old_keys));
+    JSON_ADD(into, "bytes_grown", usage_growth(sum));
 }
 
 static void append_figures(struct buffer *into, const struct usage_row *row, bool is_growth)
@@ -71,12 +69,11 @@ static void append_figures(struct buffer *into, const struct usage_row *row, boo
     append_sum(into, &row->sum, is_growth);
     if (!is_growth)
         return;
-    buffer_append(into, ",", 1);
     if (row->author_bytes)
-        json_append_bytes(into, "author", row->author, row->author_bytes);
+        json_add_bytes(into, "author", row->author, row->author_bytes);
     else
-        buffer_printf(into, "\"author\":null");
-    buffer_printf(into, ",\"author_bytes\":%" PRIu64, row->author_added);
+        JSON_ADD(into, "author", nullptr);
+    JSON_ADD(into, "author_bytes", row->author_added);
 }
 
 void usage_append_row(struct buffer *into, const struct usage_summary *summary,
@@ -85,31 +82,30 @@ void usage_append_row(struct buffer *into, const struct usage_summary *summary,
     struct usage_row row;
     if (usage_row_decode(record->value, record->value_bytes, &row))
         return;
-    buffer_append(into, "{", 1);
-    json_append_bytes(into, row.is_folder ? "folder" : "key", record->key, record->key_bytes);
-    buffer_append(into, ",", 1);
+    json_begin_object(into, JSON_ALONE);
+    json_add_bytes(into, row.is_folder ? "folder" : "key", record->key, record->key_bytes);
     append_figures(into, &row, summary->since);
-    buffer_append(into, "}\n", 2);
+    json_end_line(into);
 }
 
 void usage_append_last_line(struct buffer *into, const struct usage_summary *summary,
                             uint64_t revision, bool with_file)
 {
-    buffer_printf(into, "{\"total\":{");
+    json_begin_object(into, JSON_ALONE);
+    json_begin_object(into, "total");
     append_figures(into, &summary->total, summary->since);
-    buffer_printf(into, "},\"other\":{");
+    json_end_object(into);
+    json_begin_object(into, "other");
     append_sum(into, &summary->other, summary->since);
-    buffer_printf(into, "},\"omitted\":%" PRIu64 ",\"revision\":%" PRIu64, summary->omitted,
-                  revision);
+    json_end_object(into);
+    JSON_ADD(into, "omitted", summary->omitted, "revision", revision);
     if (summary->since)
-        buffer_printf(into, ",\"since\":%" PRIu64, summary->since);
+        JSON_ADD(into, "since", summary->since);
     if (with_file)
-        buffer_printf(into,
-                      ",\"file\":{\"bytes\":%" PRIu64 ",\"keys_bytes\":%" PRIu64
-                      ",\"history_bytes\":%" PRIu64 ",\"free_bytes\":%" PRIu64 "}}\n",
-                      summary->file_bytes,
-                      summary->file_bytes - summary->history_bytes - summary->free_bytes,
-                      summary->history_bytes, summary->free_bytes);
+        JSON_OBJECT(into, "file", "bytes", summary->file_bytes, "keys_bytes",
+                    summary->file_bytes - summary->history_bytes - summary->free_bytes,
+                    "history_bytes", summary->history_bytes, "free_bytes", summary->free_bytes);
     else
-        buffer_printf(into, ",\"file\":null}\n");
+        JSON_ADD(into, "file", nullptr);
+    json_end_line(into);
 }

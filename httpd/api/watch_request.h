@@ -1,7 +1,7 @@
 /* Reads the parameters and headers of GET /watch (watches_prepare) into the state of its response. */
 #pragma once
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "httpd/api/range.h"
 #include "httpd/api/scans.h"
 #include "httpd/backend/reads/changes.h"

@@ -1,14 +1,13 @@
 #include "httpd/etcd/version.h"
 
+#include "common/json_writer.h"
 #include "httpd/backend/status/front_health.h"
-
-#define TYPE_JSON "application/json"
 
 void version_serve(struct request *request)
 {
-    static const char text[] =
-        "{\"etcdserver\":\"" VERSION_OF_ETCD "\",\"etcdcluster\":\"" VERSION_OF_ETCD "\"}";
-    request_answer(request, HTTP_OK, reply_static(text, TYPE_JSON));
+    struct buffer body = {};
+    JSON_OBJECT(&body, JSON_ALONE, "etcdserver", VERSION_OF_ETCD, "etcdcluster", VERSION_OF_ETCD);
+    request_answer(request, HTTP_OK, reply_json(&body));
 }
 
 /* ---- /health ---- */
@@ -16,9 +15,9 @@ void version_serve(struct request *request)
 /* The text is that of etcd 3.4, which some programs compare. Later versions also give a reason. */
 static void answer_health(struct request *request, bool is_healthy)
 {
-    static const char good[] = "{\"health\":\"true\"}", bad[] = "{\"health\":\"false\"}";
-    request_answer(request, is_healthy ? HTTP_OK : HTTP_SERVICE_UNAVAILABLE,
-                   reply_static(is_healthy ? good : bad, TYPE_JSON));
+    struct buffer body = {};
+    JSON_OBJECT(&body, JSON_ALONE, "health", is_healthy ? "true" : "false");
+    request_answer(request, is_healthy ? HTTP_OK : HTTP_SERVICE_UNAVAILABLE, reply_json(&body));
 }
 
 static bool is_serializable(const struct request *request)

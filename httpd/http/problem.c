@@ -1,12 +1,9 @@
 #include "httpd/http/problem.h"
 
-#include "common/buffer.h"
+#include "common/json_writer.h"
 
-#include <cjson/cJSON.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 static const struct {
     unsigned status;
@@ -35,29 +32,23 @@ int problem_set(struct problem *problem, unsigned status, const char *format, ..
     return (int)status;
 }
 
-void json_add_number(cJSON *object, const char *name, uint64_t number)
+void problem_append(struct buffer *into, const struct problem *problem)
 {
-    char digits[24];
-    snprintf(digits, sizeof(digits), "%llu", (unsigned long long)number);
-    cJSON_AddRawToObject(object, name, digits);
-}
-
-static void problem_add_members(const struct problem *problem, cJSON *object)
-{
+    JSON_BEGIN(into, JSON_ALONE, "title", http_status_reason(problem->status));
+    JSON_ADD(into, "status", problem->status, "detail", problem->detail);
     if (problem->code && problem->code[0])
-        cJSON_AddStringToObject(object, "code", problem->code);
+        JSON_ADD(into, "code", problem->code);
     if (problem->outcome_unknown)
-        cJSON_AddStringToObject(object, "outcome", "unknown");
+        JSON_ADD(into, "outcome", "unknown");
     if (problem->has_revision)
-        json_add_number(object, "revision", problem->revision);
+        JSON_ADD(into, "revision", problem->revision);
     if (problem->oldest_revision)
-        json_add_number(object, "oldest_revision", problem->oldest_revision);
+        JSON_ADD(into, "oldest_revision", problem->oldest_revision);
     if (problem->leader)
-        cJSON_AddStringToObject(object, "leader", problem->leader);
-    if (problem->leader && problem->leader[0]) {
-        cJSON_AddStringToObject(object, "leader_id", problem->leader_id);
-        cJSON_AddStringToObject(object, "leader_url", problem->leader_url);
-    }
+        JSON_ADD(into, "leader", problem->leader);
+    if (problem->leader && problem->leader[0])
+        JSON_ADD(into, "leader_id", problem->leader_id, "leader_url", problem->leader_url);
+    json_end_line(into);
 }
 
 void problem_challenge(const struct problem *problem, char into[PROBLEM_CHALLENGE_BYTES])
@@ -65,26 +56,4 @@ void problem_challenge(const struct problem *problem, char into[PROBLEM_CHALLENG
     const char *reason = problem->token_error;
     snprintf(into, PROBLEM_CHALLENGE_BYTES, "Bearer realm=\"ConureDB\"%s%s%s",
              reason ? ", error=\"" : "", reason ? reason : "", reason ? "\"" : "");
-}
-
-char *json_to_line(cJSON *object)
-{
-    char *text = cJSON_PrintUnformatted(object);
-    cJSON_Delete(object);
-    if (!text)
-        memory_fail(0);
-    size_t length = strlen(text);
-    text = memory_resize(text, length + 2);
-    memcpy(text + length, "\n", 2);
-    return text;
-}
-
-char *problem_render(const struct problem *problem)
-{
-    cJSON *object = cJSON_CreateObject();
-    cJSON_AddStringToObject(object, "title", http_status_reason(problem->status));
-    cJSON_AddNumberToObject(object, "status", problem->status);
-    cJSON_AddStringToObject(object, "detail", problem->detail);
-    problem_add_members(problem, object);
-    return json_to_line(object);
 }

@@ -2,6 +2,7 @@
  * that takes a `struct problem *` returns 0, or the HTTP status that it has put there. */
 #pragma once
 
+#include "common/buffer.h"
 #include "httpd/http/limits.h"
 #include "httpd/http/overrun.h"
 #include "httpd/http/status.h"
@@ -44,11 +45,5 @@ int problem_set(struct problem *problem, unsigned status, const char *format, ..
 #define PROBLEM_CHALLENGE_BYTES 80u
 void problem_challenge(const struct problem *problem, char into[PROBLEM_CHALLENGE_BYTES]);
 
-/* One JSON object and a newline. The caller frees it. */
-char *problem_render(const struct problem *problem);
-
-struct cJSON;
-/* cJSON's own numbers are doubles, which would round it. */
-void json_add_number(struct cJSON *object, const char *name, uint64_t number);
-/* Renders the object as one line, which the caller frees, and deletes the object. */
-char *json_to_line(struct cJSON *object);
+/* Appends one JSON object and a newline. */
+void problem_append(struct buffer *into, const struct problem *problem);

@@ -232,7 +232,8 @@ struct reply reply_events(struct stream *stream, uint64_t applied_index)
 
 struct reply reply_problem(const struct problem *problem)
 {
-    char *text = problem_render(problem), challenge[PROBLEM_CHALLENGE_BYTES];
+    char challenge[PROBLEM_CHALLENGE_BYTES];
+    struct buffer text = {};
     struct reply reply = reply_new(TYPE_PROBLEM);
     if (problem->retry_after_s)
         add_number(&reply, "Retry-After", problem->retry_after_s);
@@ -244,7 +245,8 @@ struct reply reply_problem(const struct problem *problem)
         add_field(&reply, "Allow", problem->allow);
     if (problem->location)
         add_field(&reply, "Location", problem->location);
-    return with_body(reply, text, strlen(text));
+    problem_append(&text, problem);
+    return with_body(reply, text.bytes, text.length);
 }
 
 static struct reply grpc_new(void)

@@ -1,6 +1,6 @@
 #include "httpd/report/busiest.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "httpd/http/request.h"
 
 #include <stdlib.h>
@@ -30,12 +30,10 @@ static int compare_entries(const void *a, const void *b)
 static void append_rates(struct buffer *into, const struct busy_load *load)
 {
     const double seconds = BUSY_PERIOD_MS / 1000.0;
-    buffer_printf(into,
-                  ",\"reads_per_second\":%.1f,\"writes_per_second\":%.1f,"
-                  "\"bytes_per_second\":%.0f,\"work_per_second\":%.1f}",
-                  (double)load->reads / seconds, (double)load->writes / seconds,
-                  (double)load->bytes / seconds,
-                  (double)busy_work(load) / BUSY_UNIT_BYTES / seconds);
+    json_add_real(into, "reads_per_second", (double)load->reads / seconds, 1);
+    json_add_real(into, "writes_per_second", (double)load->writes / seconds, 1);
+    json_add_real(into, "bytes_per_second", (double)load->bytes / seconds, 0);
+    json_add_real(into, "work_per_second", (double)busy_work(load) / BUSY_UNIT_BYTES / seconds, 1);
 }
 
 /* ---- prefixes ---- */
@@ -82,20 +80,21 @@ static unsigned divide(const struct busy_period *period, const struct busy_row *
     return count;
 }
 
-void busiest_append_prefixes(struct buffer *into, const struct busy_period *period)
+static void append_prefixes(struct buffer *into, const struct busy_period *period)
 {
     struct entry entries[BUSY_DEPTHS * BUSY_PREFIXES_MAX]; /* each row is there at most once */
     unsigned count = 0;
     for (unsigned i = 0; i < period->prefixes_count[0]; i++)
         count += divide(period, &period->prefixes[0][i], entries + count);
     qsort(entries, count, sizeof(*entries), compare_entries);
-    buffer_printf(into, "[");
+    json_begin_array(into, "busy_prefixes");
     for (unsigned i = 0; i < count && i < BUSIEST_SHOWN_MAX; i++) {
-        buffer_printf(into, "%s{", i ? "," : "");
-        json_append_bytes(into, "prefix", entries[i].row->text, entries[i].row->length);
+        json_begin_object(into, JSON_ELEMENT);
+        json_add_bytes(into, "prefix", entries[i].row->text, entries[i].row->length);
         append_rates(into, &entries[i].load);
+        json_end_object(into);
     }
-    buffer_printf(into, "]");
+    json_end_array(into);
 }
 
 /* ---- clients ---- */
@@ -119,9 +118,8 @@ static void append_main_prefix(struct buffer *into, const struct busy_targets *t
     while (depth && targets->votes[depth].lead < targets->work / LEAD_PART)
         depth--;
     const struct busy_vote *vote = &targets->votes[depth];
-    buffer_printf(into, ",");
-    json_append_bytes(into, "prefix", vote->prefix,
-                      vote->lead < targets->work / LEAD_PART ? 0 : vote->length);
+    json_add_bytes(into, "prefix", vote->prefix,
+                   vote->lead < targets->work / LEAD_PART ? 0 : vote->length);
 }
 
 static void append_client(struct buffer *into, const struct busy_row *row,
@@ -130,26 +128,33 @@ static void append_client(struct buffer *into, const struct busy_row *row,
     struct in6_addr address;
     char text[INET6_ADDRSTRLEN];
     memcpy(&address, row->text, sizeof(address));
-    json_append_bytes(into, "client", row->text + sizeof(address), row->length - sizeof(address));
-    buffer_printf(into, ",\"address\":\"%s\"", request_format_address(&address, text));
+    json_begin_object(into, JSON_ELEMENT);
+    json_add_bytes(into, "client", row->text + sizeof(address), row->length - sizeof(address));
+    JSON_ADD(into, "address", request_format_address(&address, text));
     if (targets->work)
         append_main_prefix(into, targets);
     append_rates(into, &row->load);
+    json_end_object(into);
 }
 
-void busiest_append_clients(struct buffer *into, const struct busy_period *period)
+static void append_clients(struct buffer *into, const struct busy_period *period)
 {
     struct entry entries[BUSY_CLIENTS_MAX];
     unsigned count = period->clients_count;
     for (unsigned i = 0; i < count; i++)
         entries[i] = (struct entry){&period->clients[i], period->clients[i].load};
     qsort(entries, count, sizeof(*entries), compare_entries);
-    buffer_printf(into, "[");
+    json_begin_array(into, "busy_clients");
     for (unsigned i = 0; i < count; i++) {
         if (i >= BUSIEST_SHOWN_MAX && !stands_out(entries, count, i))
             continue;
-        buffer_printf(into, "%s{", i ? "," : "");
         append_client(into, entries[i].row, &period->targets[entries[i].row - period->clients]);
     }
-    buffer_printf(into, "]");
+    json_end_array(into);
+}
+
+void busiest_append(struct buffer *into, const struct busy_period *period)
+{
+    append_prefixes(into, period);
+    append_clients(into, period);
 }

@@ -5,5 +5,5 @@
 
 #define BUSIEST_SHOWN_MAX 10u /* by work; half as many clients by operations, and by bytes */
 
-void busiest_append_prefixes(struct buffer *into, const struct busy_period *period);
-void busiest_append_clients(struct buffer *into, const struct busy_period *period);
+/* Adds the members "busy_prefixes" and "busy_clients". */
+void busiest_append(struct buffer *into, const struct busy_period *period);

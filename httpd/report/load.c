@@ -1,7 +1,7 @@
 #include "httpd/report/load.h"
 
 #include "common/bus/bus.h"
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "httpd/api/answer.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
@@ -20,11 +20,9 @@ void load_publish(struct front *front)
         return;
     const struct busy_period *period = share_busy(loop_now_ms(front->loop));
     struct buffer json = {0};
-    buffer_printf(&json, "{\"busy_prefixes\":");
-    busiest_append_prefixes(&json, period);
-    buffer_printf(&json, ",\"busy_clients\":");
-    busiest_append_clients(&json, period);
-    buffer_printf(&json, "}");
+    json_begin_object(&json, JSON_ALONE);
+    busiest_append(&json, period);
+    json_end_object(&json);
     (void)bus_cast(raftd->client, PROTO_LOAD,
                    load_report_message(&(struct load_report){json.bytes, json.length}));
     buffer_free(&json);
@@ -34,17 +32,17 @@ static void answer(struct request *request, struct message_list members)
 {
     struct buffer text = {0};
     struct member_load member;
-    buffer_printf(&text, "{\"members\":[");
-    for (unsigned i = 0; members.left && loads_ok_next(&members, &member); i++) {
-        buffer_printf(&text, "%s{", i ? "," : "");
-        json_append_bytes(&text, "id", (const uint8_t *)member.id, strlen(member.id));
-        if (member.json_bytes) {
-            buffer_printf(&text, ",\"load\":");
-            buffer_append(&text, member.json, member.json_bytes);
-        }
-        buffer_printf(&text, "}");
+    json_begin_object(&text, JSON_ALONE);
+    json_begin_array(&text, "members");
+    while (members.left && loads_ok_next(&members, &member)) {
+        json_begin_object(&text, JSON_ELEMENT);
+        json_add_bytes(&text, "id", member.id, strlen(member.id));
+        if (member.json_bytes)
+            json_add_raw(&text, "load", (struct bytes){member.json, member.json_bytes});
+        json_end_object(&text);
     }
-    buffer_printf(&text, "]}\n");
+    json_end_array(&text);
+    json_end_line(&text);
     request_answer(request, HTTP_OK, reply_json(&text));
 }
 

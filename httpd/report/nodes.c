@@ -1,6 +1,6 @@
 #include "httpd/report/nodes.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/backend/daemons/rpc.h"
@@ -18,8 +18,6 @@
 /* Disks need up to 20 ms for a sync. With this time, a node can only follow if it syncs large batches. */
 #define SLOW_SYNC_US 50000u
 
-typedef unsigned long long number;
-
 /* ---- one sample ---- */
 
 /* A counter that is smaller than before has begun again. */
@@ -28,14 +26,10 @@ static uint64_t difference(uint64_t now, uint64_t before)
     return now >= before ? now - before : now;
 }
 
-static void put_number(struct buffer *into, const char *name, uint64_t value)
+/* Other nodes have sent these texts, so they may be any bytes. */
+static void put_text(struct buffer *into, const char *name, const char *text)
 {
-    buffer_printf(into, ",\"%s\":%llu", name, (number)value);
-}
-
-static void put_ms(struct buffer *into, const char *name, double us)
-{
-    buffer_printf(into, ",\"%s\":%.2f", name, us / 1000);
+    json_add_bytes(into, name, text, strlen(text));
 }
 
 /* The time within which this part of the requests was answered, as histogram_quantile of Prometheus
@@ -63,7 +57,7 @@ static void put_durations(struct buffer *into, const char *kind, const uint64_t 
         all += counts[i] = difference(now[i], before[i]);
     for (unsigned part = 50; all && part <= 99; part += 49) {
         snprintf(name, sizeof(name), "%s_p%u_ms", kind, part);
-        put_ms(into, name, quantile_us(counts, all, part / 100.0));
+        json_add_real(into, name, quantile_us(counts, all, part / 100.0) / 1000, 2);
     }
 }
 
@@ -78,39 +72,37 @@ static void put_interval(struct buffer *into, const struct node_sample *now,
 {
     static const char *const requests[NODE_REQUESTS] = {"reads", "writes", "lists", "watches",
                                                         "others"};
-    put_number(into, "interval_ms", now->time_ms - before->time_ms);
+    JSON_ADD(into, "interval_ms", now->time_ms - before->time_ms);
     for (unsigned i = 0; i < NODE_REQUESTS; i++)
-        put_number(into, requests[i], difference(now->answers[i], before->answers[i]));
-    put_number(into, "errors", difference(now->errors, before->errors));
+        JSON_ADD(into, requests[i], difference(now->answers[i], before->answers[i]));
+    JSON_ADD(into, "errors", difference(now->errors, before->errors));
     put_durations(into, "read", now->read_buckets, before->read_buckets);
     put_durations(into, "write", now->write_buckets, before->write_buckets);
-    put_number(into, "log_syncs", difference(now->syncs, before->syncs));
+    JSON_ADD(into, "log_syncs", difference(now->syncs, before->syncs));
     if (now->syncs != before->syncs)
-        put_ms(into, "log_sync_ms", sync_us(now, before));
-    put_number(into, "log_entries_written",
-               difference(now->entries_written, before->entries_written));
+        json_add_real(into, "log_sync_ms", sync_us(now, before) / 1000, 2);
+    JSON_ADD(into, "log_entries_written",
+             difference(now->entries_written, before->entries_written));
 }
 
 /* `before` is NULL after a gap. */
 static void put_daemons(struct buffer *into, const struct node_sample *now,
                         const struct node_sample *before)
 {
-    const char *comma = "";
-    buffer_printf(into, ",\"daemons\":{");
+    json_begin_object(into, "daemons");
     for (unsigned i = 0; i < NODE_DAEMONS; i++) {
         if (!now->memory_bytes[i])
             continue;
-        buffer_printf(into, "%s\"%s\":{\"memory_bytes\":%llu", comma, node_daemon_names[i],
-                      (number)now->memory_bytes[i]);
-        put_number(into, "restarts", now->restarts[i]);
+        json_begin_object(into, node_daemon_names[i]);
+        JSON_ADD(into, "memory_bytes", now->memory_bytes[i], "restarts", now->restarts[i]);
         if (now->started_ms[i] && now->started_ms[i] <= now->time_ms)
-            put_number(into, "uptime_s", (now->time_ms - now->started_ms[i]) / 1000);
+            JSON_ADD(into, "uptime_s", (now->time_ms - now->started_ms[i]) / 1000);
         if (before && before->memory_bytes[i])
-            put_ms(into, "cpu_ms", (double)difference(now->cpu_us[i], before->cpu_us[i]));
-        buffer_printf(into, "}");
-        comma = ",";
+            json_add_real(into, "cpu_ms",
+                          (double)difference(now->cpu_us[i], before->cpu_us[i]) / 1000, 2);
+        json_end_object(into);
     }
-    buffer_printf(into, "}");
+    json_end_object(into);
 }
 
 static bool is_gap(const struct node_sample *now, const struct node_sample *before)
@@ -121,45 +113,37 @@ static bool is_gap(const struct node_sample *now, const struct node_sample *befo
 static void put_sample(struct buffer *into, const struct node_sample *now,
                        const struct node_sample *before)
 {
-    buffer_printf(into, "{\"time_ms\":%llu", (number)now->time_ms);
+    JSON_BEGIN(into, JSON_ELEMENT, "time_ms", now->time_ms);
     if (is_gap(now, before))
         before = NULL;
     else
         put_interval(into, now, before);
-    buffer_printf(into, ",\"is_leader\":%s", now->is_leader ? "true" : "false");
-    put_number(into, "connections", now->connections);
-    put_number(into, "open_watches", now->watches);
-    put_number(into, "applied_index", now->applied_index);
+    JSON_ADD(into, "is_leader", now->is_leader, "connections", now->connections);
+    JSON_ADD(into, "open_watches", now->watches, "applied_index", now->applied_index);
     if (now->clock_ms)
-        put_number(into, "applied_time_ms", now->clock_ms);
-    put_number(into, "lag_entries", now->lag_entries);
-    put_number(into, "lag_ms", now->lag_ms);
-    if (now->memory_bytes[NODE_STORAGED]) {
-        put_number(into, "keys", now->keys);
-        put_number(into, "file_bytes", now->file_bytes);
-    }
-    put_number(into, "log_bytes", now->log_bytes);
-    put_number(into, "disk_bytes", now->disk_bytes);
-    put_number(into, "disk_free_bytes", now->disk_free_bytes);
+        JSON_ADD(into, "applied_time_ms", now->clock_ms);
+    JSON_ADD(into, "lag_entries", now->lag_entries, "lag_ms", now->lag_ms);
+    if (now->memory_bytes[NODE_STORAGED])
+        JSON_ADD(into, "keys", now->keys, "file_bytes", now->file_bytes);
+    JSON_ADD(into, "log_bytes", now->log_bytes, "disk_bytes", now->disk_bytes);
+    JSON_ADD(into, "disk_free_bytes", now->disk_free_bytes);
     put_daemons(into, now, before);
-    buffer_printf(into, "}");
+    json_end_object(into);
 }
 
 /* ---- a member ---- */
 
 void nodes_append_conditions(struct buffer *into, uint32_t conditions)
 {
-    const char *comma = "";
-    buffer_printf(into, "[");
+    json_begin_array(into, "conditions");
     for (const struct condition *each; (each = conditions_first(conditions));
          conditions &= ~each->bit) {
         bool is_fault =
             each->clients != CLIENTS_STAY || (each->effects & (FAILS_READYZ | FAILS_WAIT));
-        buffer_printf(into, "%s{\"name\":\"%s\",\"message\":\"%s\",\"is_fault\":%s}", comma,
-                      each->name, each->text, is_fault ? "true" : "false");
-        comma = ",";
+        JSON_OBJECT(into, JSON_ELEMENT, "name", each->name, "message", each->text, "is_fault",
+                    is_fault);
     }
-    buffer_printf(into, "]");
+    json_end_array(into);
 }
 
 void nodes_append_snapshot(struct buffer *into, const struct snapshot_progress *progress)
@@ -167,23 +151,20 @@ void nodes_append_snapshot(struct buffer *into, const struct snapshot_progress *
     static const char *const phases[] = {[SNAPSHOT_KEYS] = "keys",
                                          [SNAPSHOT_HISTORY] = "history",
                                          [SNAPSHOT_INSTALLING] = "installing"};
+    if (!progress->phase)
+        return;
     struct snapshot_text text = snapshot_progress_text(progress);
     char message[LIMIT_NODE_ID_BYTES_MAX + sizeof(text) + 32];
     snprintf(message, sizeof(message), "%s is receiving a snapshot: %s", progress->node_id,
              text.text);
-    buffer_printf(into, "{");
-    json_append_bytes(into, "node_id", progress->node_id, strlen(progress->node_id));
-    buffer_printf(into, ",");
-    json_append_bytes(into, "message", message, strlen(message));
-    buffer_printf(into, ",\"progress\":\"%s\",\"phase\":\"%s\",\"is_stalled\":%s", text.text,
-                  phases[progress->phase],
-                  snapshot_progress_is_stalled(progress) ? "true" : "false");
-    put_number(into, "bytes", progress->bytes);
-    put_number(into, "keys", progress->keys);
-    put_number(into, "keys_total", progress->keys_total);
-    put_number(into, "elapsed_ms", progress->elapsed_ms);
-    put_number(into, "idle_ms", progress->idle_ms);
-    buffer_printf(into, "}");
+    json_begin_object(into, "snapshot");
+    put_text(into, "node_id", progress->node_id);
+    put_text(into, "message", message);
+    JSON_ADD(into, "progress", text.text, "phase", phases[progress->phase]);
+    JSON_ADD(into, "is_stalled", snapshot_progress_is_stalled(progress), "bytes", progress->bytes);
+    JSON_ADD(into, "keys", progress->keys, "keys_total", progress->keys_total);
+    JSON_ADD(into, "elapsed_ms", progress->elapsed_ms, "idle_ms", progress->idle_ms);
+    json_end_object(into);
 }
 
 /* Why a member that can be reached is behind. The text continues "node2 is 5,000 entries behind,
@@ -193,22 +174,20 @@ static void put_reason(struct buffer *into, const struct node_sample *now,
 {
     double us = is_gap(now, before) ? 0 : sync_us(now, before);
     uint64_t waiting = now->last_log_index - now->applied_index;
-    buffer_printf(into, ",\"lag_reason\":\"");
     if (now->is_installing)
-        buffer_printf(into, "it is receiving a snapshot");
+        JSON_ADD(into, "lag_reason", "it is receiving a snapshot");
     else if (now->health == PROTO_STATUS_NO_SPACE)
-        buffer_printf(into, "its disk is full");
+        JSON_ADD(into, "lag_reason", "its disk is full");
     else if (now->health == PROTO_STATUS_DAMAGED)
-        buffer_printf(into, "its data is damaged");
+        JSON_ADD(into, "lag_reason", "its data is damaged");
     else if (now->health != PROTO_STATUS_OK)
-        buffer_printf(into, "its storaged does not answer");
+        JSON_ADD(into, "lag_reason", "its storaged does not answer");
     else if (us >= SLOW_SYNC_US)
-        buffer_printf(into, "its disk needs %.0f ms for a sync", us / 1000);
+        json_add_printf(into, "lag_reason", "its disk needs %.0f ms for a sync", us / 1000);
     else if (now->last_log_index > now->applied_index && waiting > now->lag_entries / 2)
-        buffer_printf(into, "it has received the entries, but not applied them yet");
+        JSON_ADD(into, "lag_reason", "it has received the entries, but not applied them yet");
     else
-        buffer_printf(into, "it is still receiving the entries");
-    buffer_printf(into, "\"");
+        JSON_ADD(into, "lag_reason", "it is still receiving the entries");
 }
 
 /* What follows from its newest samples. */
@@ -221,12 +200,10 @@ static void put_newest(struct buffer *into, uint64_t time_ms, const struct raft_
         entries =
             raft->commit_index > now->applied_index ? raft->commit_index - now->applied_index : 0;
         ms = time_ms > now->time_ms ? time_ms - now->time_ms : 0;
-        put_number(into, "unreachable_since_ms", now->time_ms);
+        JSON_ADD(into, "unreachable_since_ms", now->time_ms);
     }
-    buffer_printf(into, ",");
-    json_append_bytes(into, "version", (const uint8_t *)now->version, strlen(now->version));
-    put_number(into, "lag_entries", entries);
-    put_number(into, "lag_ms", entries ? ms : 0);
+    put_text(into, "version", now->version);
+    JSON_ADD(into, "lag_entries", entries, "lag_ms", entries ? ms : 0);
     if (is_reachable && entries)
         put_reason(into, now, before);
 }
@@ -239,46 +216,36 @@ static void put_member(struct buffer *into, const struct nodes_head *head,
     const struct raft_server *each = &raft->servers[server];
     bool is_self = !strcmp(each->id, raft->node_id);
     bool is_reachable = is_self || raft->peers[server].connected;
-    buffer_printf(into, "%s{", server ? "," : "");
-    json_append_bytes(into, "id", (const uint8_t *)each->id, strlen(each->id));
-    buffer_printf(into, ",");
-    json_append_bytes(into, "address", (const uint8_t *)each->raft_address,
-                      strlen(each->raft_address));
-    buffer_printf(into, ",");
-    json_append_bytes(into, "http_url", (const uint8_t *)each->http_url, strlen(each->http_url));
-    buffer_printf(into, ",\"suffrage\":\"%s\",\"is_leader\":%s,\"reachable\":%s",
-                  each->voter ? "voter" : "staging",
-                  strcmp(each->id, raft->leader.id) ? "false" : "true",
-                  is_reachable ? "true" : "false");
+    json_begin_object(into, JSON_ELEMENT);
+    put_text(into, "id", each->id);
+    put_text(into, "address", each->raft_address);
+    put_text(into, "http_url", each->http_url);
+    JSON_ADD(into, "suffrage", each->voter ? "voter" : "staging");
+    JSON_ADD(into, "is_leader", (bool)!strcmp(each->id, raft->leader.id));
+    JSON_ADD(into, "reachable", is_reachable);
     if (!is_self && is_reachable)
-        put_number(into, "round_trip_us", raft->peers[server].round_trip_us);
+        JSON_ADD(into, "round_trip_us", raft->peers[server].round_trip_us);
     if (count)
         put_newest(into, head->time_ms, raft, is_reachable, &samples[count - 1],
                    count > 1 ? &samples[count - 2] : NULL);
     if (!is_reachable)
-        buffer_printf(into, ",\"lag_reason\":\"it does not answer\"");
-    buffer_printf(into, ",\"conditions\":");
+        JSON_ADD(into, "lag_reason", "it does not answer");
     nodes_append_conditions(into, head->conditions[server]);
-    buffer_printf(into, ",\"samples\":[");
-    for (size_t i = count > 1; i < count; i++) {
-        buffer_printf(into, i > 1 ? "," : "");
+    json_begin_array(into, "samples");
+    for (size_t i = count > 1; i < count; i++)
         put_sample(into, &samples[i], i ? &samples[i - 1] : NULL);
-    }
-    buffer_printf(into, "]}");
+    json_end_array(into);
+    json_end_object(into);
 }
 
 void nodes_render(struct buffer *into, const struct nodes_head *head,
                   const struct raft_status *raft, const struct node_sample *samples, size_t count)
 {
-    buffer_printf(into, "{\"time_ms\":%llu,", (number)head->time_ms);
-    json_append_bytes(into, "node_id", (const uint8_t *)raft->node_id, strlen(raft->node_id));
-    buffer_printf(into, ",");
-    json_append_bytes(into, "leader_id", (const uint8_t *)raft->leader.id, strlen(raft->leader.id));
-    if (head->snapshot.phase) {
-        buffer_printf(into, ",\"snapshot\":");
-        nodes_append_snapshot(into, &head->snapshot);
-    }
-    buffer_printf(into, ",\"members\":[");
+    JSON_BEGIN(into, JSON_ALONE, "time_ms", head->time_ms);
+    put_text(into, "node_id", raft->node_id);
+    put_text(into, "leader_id", raft->leader.id);
+    nodes_append_snapshot(into, &head->snapshot);
+    json_begin_array(into, "members");
     for (unsigned server = 0; server < raft->servers_count; server++) {
         size_t own = 0;
         while (own < count && samples[own].server == server)
@@ -287,7 +254,8 @@ void nodes_render(struct buffer *into, const struct nodes_head *head,
         samples += own;
         count -= own;
     }
-    buffer_printf(into, "]}\n");
+    json_end_array(into);
+    json_end_line(into);
 }
 
 /* ---- the request ---- */

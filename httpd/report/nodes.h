@@ -15,7 +15,6 @@ bool nodes_read_reply(unsigned status, struct wire_reader *body, struct nodes_he
 /* The answer as JSON. `samples` are those of all members, in the order of the members. */
 void nodes_render(struct buffer *into, const struct nodes_head *head,
                   const struct raft_status *raft, const struct node_sample *samples, size_t count);
-/* As a JSON array, which GET /status has, too. */
+/* Add the members "conditions" and, while one is under way, "snapshot". GET /status has them, too. */
 void nodes_append_conditions(struct buffer *into, uint32_t conditions);
-/* A JSON object, for a snapshot that is under way. */
 void nodes_append_snapshot(struct buffer *into, const struct snapshot_progress *progress);

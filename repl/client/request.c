@@ -1,6 +1,7 @@
 #include "repl/client/request.h"
 
 #include "common/json_tree.h"
+#include "common/json_writer.h"
 #include "common/progress.h"
 #include "proto/contracts/reasons.h"
 #include "repl/client/outcome.h"
@@ -39,10 +40,13 @@ const char *answer_revision(const struct invocation *invocation)
 int print_ok(const struct invocation *invocation)
 {
     struct buffer text = {0};
-    if (invocation->options->json)
-        buffer_printf(&text, "{\"ok\":true,\"revision\":%s}\n", answer_revision(invocation));
-    else
+    if (invocation->options->json) {
+        JSON_BEGIN(&text, JSON_ALONE, "ok", true);
+        json_add_raw(&text, "revision", bytes_of_text(answer_revision(invocation)));
+        json_end_line(&text);
+    } else {
         buffer_printf(&text, "OK\n");
+    }
     return print_result(invocation, &text);
 }
 

@@ -1,38 +1,27 @@
 #include "storaged/offline/ndjson.h"
 
 #include "common/json.h"
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 void ndjson_add_record(struct buffer *into, const struct tree_record *record, uint64_t lease,
                        uint64_t ttl_ms)
 {
-    buffer_append(into, "{", 1);
-    json_append_bytes(into, "key", record->key.bytes, record->key.length);
-    buffer_append(into, ",", 1);
-    json_append_bytes(into, "value", record->value.bytes, record->value.length);
-    if (record->origin.version > 1)
-        buffer_printf(into, ",\"create_revision\":%llu,\"version\":%llu",
-                      (unsigned long long)record->origin.created,
-                      (unsigned long long)record->origin.version);
-    buffer_printf(into, ",\"revision\":%" PRIu64, record->revision);
+    json_begin_object(into, JSON_ALONE);
+    json_add_bytes(into, "key", record->key.bytes, record->key.length);
+    json_add_bytes(into, "value", record->value.bytes, record->value.length);
+    if (record->origin.version > 1) {
+        JSON_ADD(into, "create_revision", record->origin.created);
+        JSON_ADD(into, "version", record->origin.version);
+    }
+    JSON_ADD(into, "revision", record->revision);
     if (lease)
-        buffer_printf(into, ",\"lease\":%" PRIu64, lease);
+        JSON_ADD(into, "lease", lease);
     if (ttl_ms)
-        buffer_printf(into, ",\"ttl\":%" PRIu64, (ttl_ms + 999) / 1000);
-    buffer_append(into, "}\n", 2);
-}
-
-void ndjson_add_end(struct buffer *into, uint64_t count, uint64_t revision)
-{
-    char line[96];
-    int length = snprintf(line, sizeof(line), "{\"count\":%llu,\"more\":false,\"revision\":%llu}\n",
-                          (unsigned long long)count, (unsigned long long)revision);
-    buffer_append(into, line, (size_t)length);
+        JSON_ADD(into, "ttl", (ttl_ms + 999) / 1000);
+    json_end_line(into);
 }
 
 /* ---- reading ---- */

@@ -17,7 +17,6 @@
 /* `lease` is 0 for a permanent key, and `ttl_ms` is 0 if it is not known. */
 void ndjson_add_record(struct buffer *into, const struct tree_record *record, uint64_t lease,
                        uint64_t ttl_ms);
-void ndjson_add_end(struct buffer *into, uint64_t count, uint64_t revision);
 
 struct line {
     bool is_end;

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "common/json_writer.h"
 #include "common/progress.h"
 #include "common/text_file.h"
 #include "proto/contracts/etcd_file.h"
@@ -165,7 +166,7 @@ int tools_dump(const char *path, FILE *out, struct error *error)
                         .lineages = lineages_of_view(view)};
     code = cursor_walk(view, TREE_KEYS, dump_record, &dump);
     if (!code)
-        ndjson_add_end(&dump.lines, dump.count, meta.applied_index);
+        JSON_LINE(&dump.lines, "count", dump.count, "more", false, "revision", meta.applied_index);
     int written = dump_flush(&dump); /* includes the records before a damaged page */
     if (code == -EBADMSG)
         code = error_set(error, TOOLS_FAILED, "%s", pager_damage(view_pager(view)));

@@ -1,7 +1,7 @@
 #include "storaged/salvage/ranges.h"
 
+#include "common/json_writer.h"
 #include "common/limits.h"
-#include "common/text.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -98,7 +98,7 @@ static void append_bound(struct buffer *into, const char *word, struct bytes key
     if (!key.length)
         return;
     buffer_printf(into, " %s ", word);
-    json_append_name(into, key.bytes, key.length);
+    json_add_label(into, JSON_ALONE, key.bytes, key.length);
 }
 
 void ranges_describe(const struct ranges *ranges, const char *label, struct buffer *into)

@@ -1,5 +1,6 @@
 /* Checks how much of the quota is used, and by which prefix. */
 #include "common/clock.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/doctor/checks.h"
@@ -41,7 +42,7 @@ static cJSON *find_main_row(const char *lines, const char *figure, double least)
 static void append_quoted(struct buffer *into, const char *before, const char *text)
 {
     buffer_printf(into, "%s", before);
-    json_append_name(into, (const uint8_t *)text, strlen(text));
+    json_add_label(into, JSON_ALONE, (const uint8_t *)text, strlen(text));
 }
 
 /* Appends a line with the prefix that has grown most since a moment, or without one, with the largest.

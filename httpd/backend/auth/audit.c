@@ -1,7 +1,7 @@
 #include "httpd/backend/auth/audit.h"
 
 #include "common/buffer.h"
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/client_name.h"
@@ -59,11 +59,9 @@ void audit_refusal(const struct request *request, const struct problem *problem)
 
 void audit_append_keys(struct buffer *into, struct bytes key, const struct bytes *end)
 {
-    buffer_printf(into, "{");
-    json_append_bytes(into, "key", key.bytes, key.length);
-    if (end) {
-        buffer_printf(into, ",");
-        json_append_bytes(into, "end", end->bytes, end->length);
-    }
-    buffer_printf(into, "}");
+    json_begin_object(into, JSON_ALONE);
+    json_add_bytes(into, "key", key.bytes, key.length);
+    if (end)
+        json_add_bytes(into, "end", end->bytes, end->length);
+    json_end_object(into);
 }

@@ -42,11 +42,8 @@ int message_decode(const struct schema *schema, enum encoding encoding, uint8_t 
 void message_encode(const struct schema *schema, enum encoding encoding, const void *message,
                     struct buffer *into)
 {
-    if (encoding == ENCODING_PROTOBUF) {
+    if (encoding == ENCODING_PROTOBUF)
         protobuf_encode(schema, message, into);
-        return;
-    }
-    buffer_append(into, "{", 1);
-    json_put_members(schema->fields, NULL, message, into);
-    buffer_append(into, "}", 1);
+    else
+        json_encode(schema, message, into);
 }

@@ -1,5 +1,6 @@
 #include "httpd/etcd/codec/gaps.h"
 
+#include "common/json_writer.h"
 #include "httpd/etcd/codec/fields.h"
 #include "httpd/etcd/codec/json.h"
 #include "httpd/etcd/codec/protobuf.h"
@@ -13,12 +14,6 @@ struct encoder {
 };
 
 static void put_message(struct encoder *encoder, const struct schema *schema, const void *message);
-
-static void put_json(const struct encoder *encoder, bool is_needed, const char *sign)
-{
-    if (encoder->is_json && is_needed)
-        buffer_append(encoder->into, sign, 1);
-}
 
 /* The length is known only afterwards, so the message and its gaps move. */
 static void put_with_length(struct encoder *encoder, const struct field *field, const void *message)
@@ -57,32 +52,40 @@ static void put_embedded(struct encoder *encoder, const struct field *field, con
     struct field_values values = field_values(field, message);
     bool is_gap = has_gap(encoder, field, message);
     bool is_present = is_gap ? encoder->next->bytes > 0 : values.count > 0;
+    bool is_array = encoder->is_json && is_present && field->is_list;
     if (encoder->is_json && is_present)
-        json_put_name(field, encoder->into);
-    put_json(encoder, is_present && field->is_list, "[");
+        json_begin_value(encoder->into, field->name);
+    if (is_array)
+        json_begin_array(encoder->into, JSON_ALONE);
     if (is_gap)
         (encoder->next++)->offset = encoder->into->length;
     for (size_t i = 0; i < values.count; i++, values.at += field->size) {
-        put_json(encoder, i > 0, ",");
+        if (is_array)
+            json_begin_value(encoder->into, JSON_ELEMENT);
         if (encoder->is_json)
             put_message(encoder, field->message, values.at);
         else
             put_with_length(encoder, field, values.at);
     }
-    put_json(encoder, is_present && field->is_list, "]");
+    if (is_array)
+        json_end_array(encoder->into);
 }
 
 static void put_message(struct encoder *encoder, const struct schema *schema, const void *message)
 {
-    put_json(encoder, true, "{");
+    if (encoder->is_json)
+        json_begin_object(encoder->into, JSON_ALONE);
     for (const struct field *field = schema->fields; field->number; field++)
         if (has_gap(encoder, field, message) || may_contain_gap(field, message))
             put_embedded(encoder, field, message);
+        else if (!field_values(field, message).count)
+            continue;
         else if (encoder->is_json)
-            json_put_members(field, field + 1, message, encoder->into);
-        else if (field_values(field, message).count)
+            json_put_member(field, field_values(field, message), encoder->into);
+        else
             protobuf_put_member(field, message, encoder->into);
-    put_json(encoder, true, "}");
+    if (encoder->is_json)
+        json_end_object(encoder->into);
 }
 
 void gaps_encode(const struct schema *schema, enum encoding encoding, const void *message,
@@ -117,8 +120,7 @@ size_t gap_add_record(const struct field *field, enum encoding encoding, const v
         protobuf_put_record(field, record, into);
         return into->length - begin;
     }
-    if (!is_first)
-        buffer_append(into, ",", 1);
+    json_begin_value(into, is_first ? JSON_ALONE : JSON_ELEMENT);
     json_put_value(into, field, record);
     return gap_record_bytes(field, record);
 }

@@ -1,12 +1,12 @@
 #include "httpd/etcd/codec/json.h"
 
 #include "common/base64.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/fields.h"
 
 #include <errno.h>
-#include <string.h>
 
 /* ---- decoding ---- */
 
@@ -184,98 +184,57 @@ int json_decode(const struct schema *schema, struct json_reader *reader, struct 
 
 /* ---- encoding ---- */
 
-static void put_text(struct buffer *into, const char *text)
+static void put_enum(struct buffer *into, const char *const *names, uint64_t number)
 {
-    buffer_append(into, text, strlen(text));
-}
-
-static void put_decimal(struct buffer *into, uint64_t number)
-{
-    char digits[TEXT_NUMBER_BYTES];
-    buffer_append(into, digits, (size_t)(text_write_number(digits, number) - digits));
-}
-
-static const char *name_of(const struct field *field, uint64_t number)
-{
-    if (field->kind == FIELD_BOOL)
-        return number ? "true" : "false";
-    for (uint64_t i = 0; field->kind == FIELD_ENUM && field->names[i]; i++)
-        if (i == number)
-            return field->names[i];
-    return NULL;
-}
-
-static void put_number(struct buffer *into, const struct field *field, uint64_t number)
-{
-    const char *name = name_of(field, number);
-    bool is_negative = field->kind != FIELD_UINT64 && (int64_t)number < 0;
-    bool has_quotes = field->kind == FIELD_INT64 || field->kind == FIELD_UINT64 ||
-                      (field->kind == FIELD_ENUM && name);
-    put_text(into, has_quotes ? "\"" : "");
-    if (name) {
-        put_text(into, name);
-    } else {
-        put_text(into, is_negative ? "-" : "");
-        put_decimal(into, is_negative ? -number : number);
-    }
-    put_text(into, has_quotes ? "\"" : "");
+    for (uint64_t i = 0; names[i]; i++)
+        if (i == number) {
+            JSON_ADD(into, JSON_ALONE, names[i]);
+            return;
+        }
+    JSON_ADD(into, JSON_ALONE, (int64_t)number);
 }
 
 void json_put_value(struct buffer *into, const struct field *field, const void *value)
 {
     const struct bytes *bytes = value;
-    if (field->kind == FIELD_MESSAGE) {
-        put_text(into, "{");
-        json_put_members(field->message->fields, NULL, value, into);
-        put_text(into, "}");
-    } else if (field->kind == FIELD_TEXT) {
-        json_append_string(into, bytes->bytes, bytes->length);
-    } else if (field->kind == FIELD_BYTES) {
-        put_text(into, "\"");
-        base64_append(into, bytes->bytes, bytes->length);
-        put_text(into, "\"");
-    } else {
-        put_number(into, field, field_load(field, value));
+    if (field->kind == FIELD_MESSAGE)
+        json_encode(field->message, value, into);
+    else if (field->kind == FIELD_TEXT)
+        json_add_string(into, JSON_ALONE, bytes->bytes, bytes->length);
+    else if (field->kind == FIELD_BYTES)
+        json_add_base64(into, JSON_ALONE, *bytes);
+    else if (field->kind == FIELD_BOOL)
+        JSON_ADD(into, JSON_ALONE, (bool)field_load(field, value));
+    else if (field->kind == FIELD_ENUM)
+        put_enum(into, field->names, field_load(field, value));
+    else if (field->kind == FIELD_UINT32)
+        JSON_ADD(into, JSON_ALONE, field_load(field, value));
+    else
+        json_add_digits(into, JSON_ALONE, field_load(field, value), field->kind == FIELD_INT64);
+}
+
+void json_put_member(const struct field *field, struct field_values values, struct buffer *into)
+{
+    json_begin_value(into, field->name);
+    if (!field->is_list) {
+        json_put_value(into, field, values.at);
+        return;
     }
-}
-
-/* Only the first member of an object and the first element of a list have no comma before them. */
-static void put_comma(struct buffer *into)
-{
-    uint8_t last = into->bytes[into->length - 1];
-    if (last != '{' && last != '[')
-        put_text(into, ",");
-}
-
-void json_put_name(const struct field *field, struct buffer *into)
-{
-    put_comma(into);
-    put_text(into, "\"");
-    put_text(into, field->name);
-    put_text(into, "\":");
-}
-
-static void put_list(struct buffer *into, const struct field *field, struct field_values values)
-{
-    json_put_name(field, into);
-    put_text(into, "[");
+    json_begin_array(into, JSON_ALONE);
     for (; values.count > 0; values.count--, values.at += field->size) {
-        put_comma(into);
+        json_begin_value(into, JSON_ELEMENT);
         json_put_value(into, field, values.at);
     }
-    put_text(into, "]");
+    json_end_array(into);
 }
 
-void json_put_members(const struct field *field, const struct field *end, const void *message,
-                      struct buffer *into)
+void json_encode(const struct schema *schema, const void *message, struct buffer *into)
 {
-    for (; field != end && field->number; field++) {
+    json_begin_object(into, JSON_ALONE);
+    for (const struct field *field = schema->fields; field->number; field++) {
         struct field_values values = field_values(field, message);
-        if (values.count && field->is_list) {
-            put_list(into, field, values);
-        } else if (values.count) {
-            json_put_name(field, into);
-            json_put_value(into, field, values.at);
-        }
+        if (values.count)
+            json_put_member(field, values, into);
     }
+    json_end_object(into);
 }

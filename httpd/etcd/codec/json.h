@@ -5,19 +5,15 @@
 #include "common/error.h"
 #include "common/json.h"
 #include "httpd/etcd/codec/arena.h"
-#include "httpd/etcd/codec/schema.h"
+#include "httpd/etcd/codec/fields.h"
 
 /* Reads one object, in place. Returns 0, -EPROTO or -EMSGSIZE, as message_decode (codec.h). If the
  * value of a field is invalid, `error` says so. `message` was zeroed. */
 int json_decode(const struct schema *schema, struct json_reader *reader, struct arena *arena,
                 unsigned depth, void *message, struct error *error);
 
-/* Appends the members from `field` up to, but without, `end`; NULL: all that follow. The object has
- * begun, and its earlier members are at the end of the buffer. */
-void json_put_members(const struct field *field, const struct field *end, const void *message,
-                      struct buffer *into);
-
-/* Begins a member. */
-void json_put_name(const struct field *field, struct buffer *into);
+void json_encode(const struct schema *schema, const void *message, struct buffer *into);
+/* Appends a member that has at least one value. */
+void json_put_member(const struct field *field, struct field_values values, struct buffer *into);
 /* Appends the value of a member, or one element of a list. */
 void json_put_value(struct buffer *into, const struct field *field, const void *value);

@@ -1,4 +1,5 @@
 #include "httpd/etcd/rpc/frame.h"
+#include "common/json_writer.h"
 
 #include <endian.h>
 #include <string.h>
@@ -91,11 +92,12 @@ const struct etcd_error *frame_next(const struct request *request, enum encoding
 size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into)
 {
     size_t begin = into->length;
-    if (encoding == ENCODING_PROTOBUF)
-        buffer_append(into, "\0\0\0\0",
-                      FRAME_GRPC_HEAD_BYTES); /* the length follows in frame_end */
-    else if (is_stream)
-        buffer_append(into, "{\"result\":", 10);
+    if (encoding == ENCODING_PROTOBUF) {
+        buffer_append(into, "\0\0\0\0", FRAME_GRPC_HEAD_BYTES); /* frame_end sets the length */
+    } else if (is_stream) {
+        json_begin_object(into, JSON_ALONE);
+        json_begin_value(into, "result");
+    }
     return begin;
 }
 
@@ -110,7 +112,7 @@ void frame_end(enum encoding encoding, bool is_stream, struct buffer *into, size
     if (encoding == ENCODING_PROTOBUF)
         set_length(into, begin, (uint32_t)(into->length - begin - FRAME_GRPC_HEAD_BYTES));
     else if (is_stream)
-        buffer_append(into, "}\n", 2);
+        json_end_line(into);
 }
 
 uint64_t frame_with_gaps(enum encoding encoding, bool is_stream, const struct schema *schema,

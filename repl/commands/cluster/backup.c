@@ -9,6 +9,7 @@
 
 #include "common/clock.h"
 #include "common/file.h"
+#include "common/json_writer.h"
 #include "common/progress.h"
 #include "common/text.h"
 #include "common/wire.h"
@@ -312,10 +313,8 @@ static int print_summary(const struct backup *backup, const char *path)
                    server_name(backup));
     text_format_time(backup->check.time_ms, time);
     if (backup->invocation->options->json)
-        buffer_printf(&text, "{\"revision\":%llu,\"keys\":%llu,\"bytes\":%llu,\"stale\":%s}\n",
-                      (unsigned long long)backup->check.index,
-                      (unsigned long long)backup->check.keys, (unsigned long long)backup->bytes,
-                      is_stale(backup) ? "true" : "false");
+        JSON_LINE(&text, "revision", backup->check.index, "keys", backup->check.keys, "bytes",
+                  backup->bytes, "stale", is_stale(backup));
     else
         buffer_printf(&text, "%s: %llu keys as of revision %llu%s%s\n", path,
                       (unsigned long long)backup->check.keys,

@@ -1,6 +1,7 @@
 #include "repl/commands/functions.h"
 
 #include "common/json_tree.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "repl/client/request.h"
 #include "repl/client/table.h"
@@ -232,22 +233,22 @@ static int post(const struct invocation *invocation)
                                      .is_write = true,
                                      .is_change = true,
                                      .timeout_ms = REPL_CHANGE_TIMEOUT_MS};
-    cJSON *object = cJSON_CreateObject();
+    struct buffer body = {};
+    json_begin_object(&body, JSON_ALONE);
     for (unsigned i = 1; i < invocation->words_count; i++) {
         const struct word *word = &invocation->words[i];
         if (strlen(word->bytes) != word->length) {
-            cJSON_Delete(object);
+            buffer_free(&body);
             return FAIL(invocation, EXIT_CODE_USAGE,
                         "an id or address must not contain a NUL byte");
         }
-        cJSON_AddStringToObject(object, operand_names[i - 1], word->bytes);
+        JSON_ADD(&body, operand_names[i - 1], word->bytes);
     }
-    char *body = invocation->words_count > 1 ? cJSON_PrintUnformatted(object) : NULL;
-    request.body = body ? body : "";
-    request.body_bytes = strlen(request.body);
+    json_end_object(&body);
+    request.body = (const char *)body.bytes;
+    request.body_bytes = invocation->words_count > 1 ? body.length : 0;
     int exit_code = request_run(invocation, &request);
-    cJSON_free(body);
-    cJSON_Delete(object);
+    buffer_free(&body);
     return exit_code;
 }
 
@@ -262,6 +263,9 @@ int command_change(const struct invocation *invocation)
         exit_code = upgrade_check(invocation, exit_code);
     if (exit_code)
         return exit_code;
-    buffer_printf(&text, invocation->options->json ? "{\"ok\":true}\n" : "OK\n");
+    if (invocation->options->json)
+        JSON_LINE(&text, "ok", true);
+    else
+        buffer_printf(&text, "OK\n");
     return print_result(invocation, &text);
 }

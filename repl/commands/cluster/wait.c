@@ -7,6 +7,7 @@
 #include "repl/commands/functions.h"
 
 #include "common/clock.h"
+#include "common/json_writer.h"
 #include "common/progress.h"
 #include "common/text.h"
 #include "repl/client/interrupt.h"
@@ -196,11 +197,12 @@ static int check_cluster(struct waiter *waiter)
 static int print_health(const struct invocation *invocation, unsigned voters, unsigned learners)
 {
     struct buffer text = {0};
-    if (invocation->options->json)
-        buffer_printf(&text, "{\"healthy\":true,\"voters\":%u,\"learners\":%u}", voters, learners);
-    else
-        buffer_printf(&text, "healthy: %u voter%s", voters, voters == 1 ? "" : "s");
-    if (learners && !invocation->options->json)
+    if (invocation->options->json) {
+        JSON_LINE(&text, "healthy", true, "voters", voters, "learners", learners);
+        return print_result(invocation, &text);
+    }
+    buffer_printf(&text, "healthy: %u voter%s", voters, voters == 1 ? "" : "s");
+    if (learners)
         buffer_printf(&text, ", %u learner%s", learners, learners == 1 ? "" : "s");
     buffer_printf(&text, "\n");
     return print_result(invocation, &text);

@@ -4,6 +4,7 @@
  * With --watch, a retry begins with a new list, so it never delays the correction of a bad state. */
 #include "repl/commands/functions.h"
 
+#include "common/json_writer.h"
 #include "repl/client/child.h"
 #include "repl/client/follower.h"
 #include "repl/client/interrupt.h"
@@ -131,12 +132,12 @@ static int write_files(struct pull *pull)
 static int print_summary(const struct pull *pull)
 {
     struct buffer text = {0};
-    buffer_printf(&text,
-                  pull->invocation->options->json ? "{\"revision\":%" PRIu64 ",\"written\":%" PRIu64
-                                                    ",\"deleted\":%" PRIu64 "}\n"
-                                                  : "revision %" PRIu64 ": %" PRIu64
-                                                    " written, %" PRIu64 " deleted\n",
-                  pull->follower.revision, pull->folder.written, pull->folder.deleted);
+    if (pull->invocation->options->json)
+        JSON_LINE(&text, "revision", pull->follower.revision, "written", pull->folder.written,
+                  "deleted", pull->folder.deleted);
+    else
+        buffer_printf(&text, "revision %" PRIu64 ": %" PRIu64 " written, %" PRIu64 " deleted\n",
+                      pull->follower.revision, pull->folder.written, pull->folder.deleted);
     return print_result(pull->invocation, &text);
 }
 

@@ -2,7 +2,7 @@
  * before the last change, which may have deleted the key. */
 #include "repl/commands/functions.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "repl/client/diff.h"
 #include "repl/client/request.h"
 #include "repl/commands/history/log.h"
@@ -61,9 +61,9 @@ static int print_difference(const struct invocation *invocation, const struct ve
     }
     if (!invocation->options->json)
         return print_result(invocation, &difference);
-    buffer_printf(&text, "{");
-    json_append_bytes(&text, "diff", difference.bytes, difference.length);
-    buffer_printf(&text, "}\n");
+    json_begin_object(&text, JSON_ALONE);
+    json_add_bytes(&text, "diff", difference.bytes, difference.length);
+    json_end_line(&text);
     buffer_free(&difference);
     return print_result(invocation, &text);
 }

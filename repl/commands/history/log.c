@@ -3,7 +3,7 @@
 #include "repl/commands/history/log.h"
 
 #include "common/config/moment.h"
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "repl/client/changes.h"
 #include "repl/commands/functions.h"
 #include "repl/commands/history/pattern.h"
@@ -169,9 +169,10 @@ int log_find_newest(const struct invocation *invocation, uint64_t *ret_revision)
 
 static void append_text_or_null(const char *name, const struct json_text *text, struct buffer *into)
 {
-    buffer_printf(into, text->length ? "," : ",\"%s\":null", name);
     if (text->length)
-        json_append_bytes(into, name, text->bytes, text->length);
+        json_add_bytes(into, name, text->bytes, text->length);
+    else
+        JSON_ADD(into, name, nullptr);
 }
 
 static void log_on_change(void *context, const struct record *record)
@@ -183,14 +184,16 @@ static void log_on_change(void *context, const struct record *record)
         !record_is_by(record, options->author) || (options->deleted && !record->is_deleted))
         return;
     if (options->json) { /* like a version, without its value */
-        buffer_printf(&text, "{");
-        json_append_bytes(&text, "key", record->key.bytes, record->key.length);
-        buffer_printf(&text, "%s%s,\"revision\":%" PRIu64,
-                      record->is_deleted ? ",\"deleted\":true" : "",
-                      record->is_expired ? ",\"expired\":true" : "", record->revision);
+        json_begin_object(&text, JSON_ALONE);
+        json_add_bytes(&text, "key", record->key.bytes, record->key.length);
+        if (record->is_deleted)
+            JSON_ADD(&text, "deleted", true);
+        if (record->is_expired)
+            JSON_ADD(&text, "expired", true);
+        JSON_ADD(&text, "revision", record->revision);
         append_text_or_null("time", &record->time, &text);
         append_text_or_null("author", &record->author, &text);
-        buffer_printf(&text, "}\n");
+        json_end_line(&text);
     } else {
         append_head(record, &text);
         buffer_append(&text, "\t", 1);

@@ -1,5 +1,6 @@
 #include "repl/commands/keys/delete_prefix.h"
 
+#include "common/json_writer.h"
 #include "common/progress.h"
 #include "repl/client/listing.h"
 #include "repl/client/undoable.h"
@@ -125,9 +126,11 @@ int delete_prefix(const struct invocation *invocation)
     if (exit_code)
         return exit_code;
     if (deletion.refusals) {
-        deletion.answer->body.length = 0;
-        buffer_printf(&deletion.answer->body, "{\"deleted\":%" PRIu64 ",\"revision\":%s}\n",
-                      deletion.deleted, answer_revision(invocation));
+        struct buffer *body = &deletion.answer->body;
+        body->length = 0;
+        JSON_BEGIN(body, JSON_ALONE, "deleted", deletion.deleted);
+        json_add_raw(body, "revision", bytes_of_text(answer_revision(invocation)));
+        json_end_line(body);
     }
     return print_object(invocation);
 }

@@ -1,6 +1,6 @@
 #include "repl/commands/functions.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 #include "repl/commands/keys/delete_prefix.h"
@@ -130,11 +130,11 @@ int command_get(const struct invocation *invocation)
     if (exit_code)
         return exit_code;
     if (invocation->options->json) {
-        buffer_printf(&text, "{");
-        json_append_bytes(&text, "key", invocation->words[1].bytes, invocation->words[1].length);
-        buffer_printf(&text, ",");
-        json_append_bytes(&text, "value", body->bytes, body->length);
-        buffer_printf(&text, ",\"revision\":%s}\n", answer_revision(invocation));
+        json_begin_object(&text, JSON_ALONE);
+        json_add_bytes(&text, "key", invocation->words[1].bytes, invocation->words[1].length);
+        json_add_bytes(&text, "value", body->bytes, body->length);
+        json_add_raw(&text, "revision", bytes_of_text(answer_revision(invocation)));
+        json_end_line(&text);
     } else {
         display_append_value(&invocation->session->display, invocation->options->format,
                              (const char *)body->bytes, body->length, &text);

@@ -2,6 +2,7 @@
  * at once. */
 #include "repl/commands/functions.h"
 
+#include "common/json_writer.h"
 #include "common/progress.h"
 #include "repl/client/changes.h"
 #include "repl/client/lease_times.h"
@@ -70,10 +71,10 @@ static int append_json(struct scan *scan)
         return exit_code;
     buffer_append(&scan->text, listing->json.bytes, listing->json.length - strlen("}\n"));
     if (lease != listing->record.lease)
-        buffer_printf(&scan->text, ",\"lease\":%" PRIu64, lease);
+        JSON_ADD(&scan->text, "lease", lease);
     if (time.state == LEASE_LIVES || (time.state == LEASE_ENDED && !options->at))
-        buffer_printf(&scan->text, ",\"ttl\":%" PRIu64, (time.ttl_ms + 999) / 1000);
-    buffer_append(&scan->text, "}\n", strlen("}\n"));
+        JSON_ADD(&scan->text, "ttl", (time.ttl_ms + 999) / 1000);
+    json_end_line(&scan->text);
     return EXIT_CODE_OK;
 }
 
@@ -141,9 +142,10 @@ int command_export(const struct invocation *invocation)
     lease_times_free(&scan.leases);
     listing_free(&scan.leased);
     if (!exit_code) {
-        buffer_printf(&scan.text,
-                      "{\"count\":%" PRIu64 ",\"more\":false,\"next\":null,\"revision\":%s}\n",
-                      scan.listing.keys, scan.listing.revision);
+        json_begin_object(&scan.text, JSON_ALONE);
+        JSON_ADD(&scan.text, "count", scan.listing.keys, "more", false, "next", nullptr);
+        json_add_raw(&scan.text, "revision", bytes_of_text(scan.listing.revision));
+        json_end_line(&scan.text);
         return print_result(invocation, &scan.text);
     }
     buffer_free(&scan.text);

@@ -3,6 +3,7 @@
 #include "repl/commands/functions.h"
 
 #include "common/config/moment.h"
+#include "common/json_writer.h"
 #include "repl/client/changes.h"
 #include "repl/client/events.h"
 
@@ -26,9 +27,11 @@ static void watcher_print(struct watcher *watcher, struct event *event)
     char *data = (char *)event->data.bytes;
     size_t length = event->data.length;
     const struct options *options = watcher->invocation->options;
-    buffer_printf(&text, options->json ? "{\"type\":\"%s\"," : "%s\t", event->type);
-    if (options->json && length > 1) {
-        buffer_append(&text, data + 1, length - 1); /* record_parse changes the data */
+    if (!options->json) {
+        buffer_printf(&text, "%s\t", event->type);
+    } else if (length > 2) { /* record_parse changes the data, so its members are copied first */
+        JSON_BEGIN(&text, JSON_ALONE, "type", event->type);
+        json_add_raw(&text, JSON_ELEMENT, (struct bytes){event->data.bytes + 1, length - 1});
         buffer_append(&text, "\n", 1);
     }
     if (!record_parse(data, length, &record) || !record.has_key) {

@@ -1,7 +1,6 @@
 #include "repl/commands/plan/batch.h"
 
-#include "common/json_bytes.h"
-#include "common/text.h"
+#include "common/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,34 +8,30 @@
 
 constexpr uint64_t NO_REVISION = INT64_MAX; /* no key has it, so this condition always fails */
 
-static void append_text(const char *text, struct buffer *into)
-{
-    buffer_append(into, text, strlen(text));
-}
-
 static void append_condition(const struct change *change, struct buffer *into)
 {
-    append_text(",{", into);
-    json_append_bytes(into, "key", change->key.bytes, change->key.length);
+    json_begin_object(into, JSON_ELEMENT);
+    json_add_bytes(into, "key", change->key.bytes, change->key.length);
     if (change->revision)
-        buffer_printf(into, ",\"revision\":%" PRIu64 "}", change->revision);
+        JSON_ADD(into, "revision", change->revision);
     else
-        append_text(",\"exists\":false}", into);
+        JSON_ADD(into, "exists", false);
+    json_end_object(into);
 }
 
 static void append_operation(const struct change *change, struct buffer *into)
 {
-    append_text(change->kind == CHANGE_DELETE ? ",{\"delete\":{" : ",{\"put\":{", into);
-    json_append_bytes(into, "key", change->key.bytes, change->key.length);
-    if (change->kind == CHANGE_PUT) {
-        append_text(",", into);
-        json_append_bytes(into, "value", change->value.bytes, change->value.length);
-    }
+    json_begin_object(into, JSON_ELEMENT);
+    json_begin_object(into, change->kind == CHANGE_DELETE ? "delete" : "put");
+    json_add_bytes(into, "key", change->key.bytes, change->key.length);
+    if (change->kind == CHANGE_PUT)
+        json_add_bytes(into, "value", change->value.bytes, change->value.length);
     if (change->lease)
-        buffer_printf(into, ",\"lease\":%" PRIu64, change->lease);
+        JSON_ADD(into, "lease", change->lease);
     if (change->ttl_ms)
-        buffer_printf(into, ",\"ttl\":\"%" PRIu64 "ms\"", change->ttl_ms);
-    append_text("}}", into);
+        json_add_printf(into, "ttl", "%" PRIu64 "ms", change->ttl_ms);
+    json_end_object(into);
+    json_end_object(into);
 }
 
 /* A tied change is a delete, for which REPL_BATCH_BYTES leaves space. */
@@ -102,11 +97,13 @@ static int put_alone(const struct invocation *invocation, const struct change *c
     return request_check(invocation, &request, result, &error);
 }
 
-static void append_list(const char *begin, const struct buffer *elements, struct buffer *into)
+/* The elements were written to an empty buffer, so the first one has a comma, too. */
+static void append_list(const char *name, const struct buffer *elements, struct buffer *into)
 {
-    append_text(begin, into);
+    json_begin_array(into, name);
     if (elements->length)
-        buffer_append(into, elements->bytes + 1, elements->length - 1);
+        json_add_raw(into, JSON_ELEMENT, (struct bytes){elements->bytes + 1, elements->length - 1});
+    json_end_array(into);
 }
 
 static int transact(const struct invocation *invocation, const struct batch *batch,
@@ -114,9 +111,10 @@ static int transact(const struct invocation *invocation, const struct batch *bat
 {
     static const char holds[] = "{\"succeeded\":true,\"revision\":";
     struct buffer body = {}, *answer = &invocation->session->client.answer.body;
-    append_list("{\"if\":[", &batch->conditions, &body);
-    append_list("],\"then\":[", &batch->operations, &body);
-    append_text("]}", &body);
+    json_begin_object(&body, JSON_ALONE);
+    append_list("if", &batch->conditions, &body);
+    append_list("then", &batch->operations, &body);
+    json_end_object(&body);
     struct client_request request = {.method = "POST",
                                      .path = "/txn",
                                      .body = (const char *)body.bytes,

@@ -1,6 +1,6 @@
 #include "repl/commands/plan/report.h"
 
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/utf8.h"
 #include "repl/client/advice.h"
 #include "repl/client/diff.h"
@@ -97,17 +97,13 @@ static void append_line(const struct options *options, const char *type, struct 
         buffer_append(into, diff.bytes, diff.length);
         return;
     }
-    buffer_printf(into, "{\"type\":\"%s\",", type);
-    json_append_bytes(into, "key", key.bytes, key.length);
-    if (detail) {
-        buffer_printf(into, ",");
-        json_append_bytes(into, name, detail->bytes, detail->length);
-    }
-    if (diff.length) {
-        buffer_printf(into, ",");
-        json_append_bytes(into, "diff", diff.bytes, diff.length);
-    }
-    buffer_printf(into, "}\n");
+    JSON_BEGIN(into, JSON_ALONE, "type", type);
+    json_add_bytes(into, "key", key.bytes, key.length);
+    if (detail)
+        json_add_bytes(into, name, detail->bytes, detail->length);
+    if (diff.length)
+        json_add_bytes(into, "diff", diff.bytes, diff.length);
+    json_end_line(into);
 }
 
 void report_append_key(const struct invocation *invocation, const char *type, struct bytes key,
@@ -220,29 +216,30 @@ static void append_json(struct report *report, const char *undo, bool has_failed
                         struct buffer *into)
 {
     const struct plan *plan = report->plan;
-    buffer_printf(into, "{");
-    if (plan->invocation->options->dry_run)
-        buffer_printf(into, "\"new\":%" PRIu64 ",\"changed\":%" PRIu64 ",", plan->created,
-                      plan->updated);
-    else if (!has_failed)
-        buffer_printf(into, "\"ok\":true,\"written\":%" PRIu64 ",", plan->created + plan->updated);
-    if (!has_failed)
-        buffer_printf(into,
-                      "\"deleted\":%" PRIu64 ",\"unchanged\":%" PRIu64 ",\"skipped\":%" PRIu64 ",",
-                      plan->deleted, plan->unchanged, plan->skipped);
+    json_begin_object(into, JSON_ALONE);
+    if (plan->invocation->options->dry_run) {
+        JSON_ADD(into, "new", plan->created, "changed", plan->updated);
+    } else if (!has_failed) {
+        JSON_ADD(into, "ok", true, "written", plan->created + plan->updated);
+    }
+    if (!has_failed) {
+        JSON_ADD(into, "deleted", plan->deleted, "unchanged", plan->unchanged);
+        JSON_ADD(into, "skipped", plan->skipped);
+    }
     if (report->text.length) {
-        buffer_printf(into, "\"changes\":[");
-        buffer_append(into, report->text.bytes, report->text.length - 1);
-        buffer_printf(into, "],");
+        json_begin_array(into, "changes");
+        json_add_raw(into, JSON_ELEMENT,
+                     (struct bytes){report->text.bytes, report->text.length - 1});
+        json_end_array(into);
     }
-    if (!undo) {
-        buffer_printf(into, "\"revision\":null}\n");
-        return;
+    if (undo) {
+        JSON_ADD(into, "revision", revisions_last(&plan->written));
+        JSON_ADD(into, "revision_before", revision_before(plan));
+        json_add_bytes(into, "undo", undo, strlen(undo));
+    } else {
+        JSON_ADD(into, "revision", nullptr);
     }
-    buffer_printf(into, "\"revision\":%" PRIu64 ",\"revision_before\":%" PRIu64 ",",
-                  revisions_last(&plan->written), revision_before(plan));
-    json_append_bytes(into, "undo", undo, strlen(undo));
-    buffer_printf(into, "}\n");
+    json_end_line(into);
 }
 
 static void append_table(const struct plan *plan, struct buffer *into)

@@ -1,6 +1,6 @@
 #include "common/base64.h"
 #include "common/json.h"
-#include "common/json_bytes.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 
 #include "common/utf8.h"
@@ -139,13 +139,15 @@ START_TEST(test_json_written_bytes_are_read_back)
             random = random * 1103515245u + 12345u;
             bytes[i] = (uint8_t)(random >> 16) & (round % 3 ? 0x7f : 0xff);
         }
-        json_append_bytes(&at_once, "k", bytes, length);
-        struct json_bytes member = json_bytes_begin(&in_pieces, "k", bytes, length);
-        while (json_bytes_more(&member, &in_pieces, round % 7))
+        json_begin_object(&at_once, JSON_ALONE);
+        json_begin_object(&in_pieces, JSON_ALONE);
+        json_add_bytes(&at_once, "k", bytes, length);
+        struct json_bytes member = json_begin_bytes(&in_pieces, "k", bytes, length);
+        while (json_more_bytes(&in_pieces, &member, round % 7))
             ;
         ck_assert_uint_eq(at_once.length, in_pieces.length);
         ck_assert_mem_eq(at_once.bytes, in_pieces.bytes, at_once.length);
-        struct json_reader reader = json_reader_of(at_once.bytes, at_once.length);
+        struct json_reader reader = json_reader_of(at_once.bytes + 1, at_once.length - 1);
         ck_assert(json_read_string(&reader, &name) && json_take(&reader, ':'));
         bool is_text = json_text_is(&name, "k");
         ck_assert(is_text || json_text_is(&name, "k_base64"));
@@ -192,6 +194,52 @@ static const struct {
     {"Zm9\xff", NULL, false},
 };
 
+/* Also empties the buffer, as a stream does. */
+static void expect_written(struct buffer *text, const char *expected)
+{
+    buffer_append(text, "", 1);
+    ck_assert_str_eq((const char *)text->bytes, expected);
+    buffer_free(text);
+}
+
+START_TEST(test_json_writer_places_commas_and_quotes)
+{
+    struct buffer text = {};
+    buffer_printf(&text, "data: ");
+    json_begin_object(&text, JSON_ALONE);
+    json_begin_array(&text, "a");
+    json_begin_object(&text, JSON_ELEMENT);
+    json_end_object(&text);
+    JSON_ADD(&text, JSON_ELEMENT, "[");
+    json_add_string(&text, JSON_ELEMENT, "\0\n\"\\\x7f{", 6);
+    json_end_array(&text);
+    JSON_ADD(&text, "b", false, "n", nullptr);
+    expect_written(&text,
+                   "data: {\"a\":[{},\"[\",\"\\u0000\\n\\\"\\\\\\u007f{\"],\"b\":false,\"n\":null");
+    json_add_bytes(&text, "c", "\xff", 1);
+    json_add_printf(&text, "d", "%d\"", 5);
+    json_add_time(&text, "e", 0);
+    json_add_time(&text, "f", 1999);
+    json_end_line(&text);
+    expect_written(
+        &text,
+        ",\"c_base64\":\"/w==\",\"d\":\"5\\\"\",\"e\":null,\"f\":\"1970-01-01T00:00:01Z\"}\n");
+}
+END_TEST
+
+START_TEST(test_json_writer_keeps_all_digits)
+{
+    struct buffer text = {};
+    JSON_LINE(&text, "a", UINT64_MAX, "b", INT64_MIN, "c", (uint8_t)0);
+    json_add_digits(&text, JSON_ALONE, UINT64_MAX, true);
+    json_add_real(&text, JSON_ELEMENT, 2, 1);
+    json_add_seconds(&text, JSON_ELEMENT, 31536000001);
+    expect_written(
+        &text,
+        "{\"a\":18446744073709551615,\"b\":-9223372036854775808,\"c\":0}\n\"-1\",2.0,31536000.001");
+}
+END_TEST
+
 START_TEST(test_json_names_are_always_text)
 {
     static const struct {
@@ -203,10 +251,8 @@ START_TEST(test_json_names_are_always_text)
     };
     for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct buffer text = {0};
-        json_append_name(&text, (const uint8_t *)cases[i].name, strlen(cases[i].name));
-        buffer_append(&text, "", 1);
-        ck_assert_str_eq((const char *)text.bytes, cases[i].json);
-        buffer_free(&text);
+        json_add_label(&text, JSON_ALONE, (const uint8_t *)cases[i].name, strlen(cases[i].name));
+        expect_written(&text, cases[i].json);
     }
 }
 END_TEST
@@ -272,5 +318,6 @@ END_TEST
 
 UNIT_MAIN("json", test_json_strings_are_decoded_to_their_bytes, test_json_numbers_are_integers,
           test_json_any_value_is_skipped, test_json_written_bytes_are_read_back,
+          test_json_writer_places_commas_and_quotes, test_json_writer_keeps_all_digits,
           test_json_names_are_always_text, test_text_base64, test_text_durations_are_short,
           test_text_numbers_are_those_of_printf, test_text_times_are_in_utc)

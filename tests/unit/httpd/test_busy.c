@@ -1,6 +1,7 @@
 /* Counts loads at given times, and reads the result as /status shows it. */
 #include "httpd/report/busiest.h"
 
+#include "common/json_writer.h"
 #include "tests/unit/unit.h"
 
 #include <cjson/cJSON.h>
@@ -12,7 +13,7 @@
 #define WRITE ((struct busy_load){.writes = 1})
 
 static struct busy processes[2], *process;
-static cJSON *prefixes, *clients;
+static cJSON *rendered, *prefixes, *clients;
 
 static void begin(void)
 {
@@ -33,25 +34,22 @@ static void use(const char *client, const char *key, struct busy_load load)
         busy_count(period, &in6addr_loopback, bytes_of(client), key ? &bytes : NULL, &load);
 }
 
-static void render(cJSON **array, void (*append)(struct buffer *, const struct busy_period *),
-                   const struct busy_period *period)
-{
-    struct buffer text = {0};
-    append(&text, period);
-    cJSON_Delete(*array);
-    *array = cJSON_ParseWithLength((const char *)text.bytes, text.length);
-    ck_assert_ptr_nonnull(*array);
-    buffer_free(&text);
-}
-
 static void report(uint64_t after_ms)
 {
     static struct busy_period total;
     memset(&total, 0, sizeof(total));
     for (unsigned i = 0; i < 2; i++)
         busy_merge(&total, &processes[i], BEGIN_MS + after_ms);
-    render(&prefixes, busiest_append_prefixes, &total);
-    render(&clients, busiest_append_clients, &total);
+    struct buffer text = {};
+    json_begin_object(&text, JSON_ALONE);
+    busiest_append(&text, &total);
+    json_end_object(&text);
+    cJSON_Delete(rendered);
+    rendered = cJSON_ParseWithLength((const char *)text.bytes, text.length);
+    prefixes = cJSON_GetObjectItem(rendered, "busy_prefixes");
+    clients = cJSON_GetObjectItem(rendered, "busy_clients");
+    ck_assert(prefixes && clients);
+    buffer_free(&text);
 }
 
 /* The field of all rows, each followed by a space. */

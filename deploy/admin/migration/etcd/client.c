@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/curl_ca.h"
+#include "common/json_writer.h"
 #include "deploy/admin/base/url.h"
 #include "httpd/etcd/codec/codec.h"
 
@@ -464,9 +465,10 @@ int etcd_read_peers(struct etcd_client *client, struct etcd_members_response *re
     struct etcd_stream *page = &client->calls;
     struct buffer *text = &page->received;
     text->length = 0;
-    buffer_printf(text, "{\"members\":");
+    json_begin_object(text, JSON_ALONE);
+    json_begin_value(text, "members");
     int code = read_page(client, "/members", page, error);
-    buffer_printf(text, "}");
+    json_end_object(text);
     if (!code && message_decode(&etcd_peers_schema, ENCODING_JSON, text->bytes, text->length,
                                 &page->arena, ret_response, NULL))
         code = error_set(error, -EPROTO, "%s/members is not etcd's list of members", client->url);

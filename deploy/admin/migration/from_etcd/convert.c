@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/from_etcd/convert.h"
 
 #include "common/config/value.h"
+#include "common/json_writer.h"
 #include "common/text.h"
 #include "common/utf8.h"
 #include "deploy/admin/base/url.h"
@@ -58,7 +59,7 @@ static void put(struct conversion *conversion, const char *name, const char *key
     for (size_t length; *value; value += length + (value[length] == ',')) {
         length = strcspn(value, is_list ? "," : "");
         buffer_printf(&conversion->yaml, "%s", is_list ? "\n  - " : " ");
-        json_append_string(&conversion->yaml, value, length);
+        json_add_string(&conversion->yaml, JSON_ALONE, value, length);
     }
     buffer_printf(&conversion->yaml, "\n");
 }

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/config/value.h"
 #include "common/entropy.h"
+#include "common/json_writer.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/print.h"
@@ -143,14 +144,20 @@ const char *members_find_lockout(const struct config *config, bool has_users)
  * one that a client of etcd may have, such as "admin". */
 static int create_token(const struct config *config, struct error *error)
 {
-    char body[128];
-    (void)snprintf(body, sizeof(body),
-                   "{\"id\":\"admin-%08x\",\"read\":[\"\"],\"write\":[\"\"],\"cluster\":true,"
-                   "\"tokens\":true}",
-                   (unsigned)entropy_number());
-    struct fetch_call call = {.path = "/tokens", .body = body, .wait_ms = 2L * LIMIT_WRITE_MS_MAX};
+    struct bytes all_keys = bytes_of_text("[\"\"]");
+    struct buffer body = {};
+    json_begin_object(&body, JSON_ALONE);
+    json_add_printf(&body, "id", "admin-%08x", (unsigned)entropy_number());
+    json_add_raw(&body, "read", all_keys);
+    json_add_raw(&body, "write", all_keys);
+    JSON_ADD(&body, "cluster", true, "tokens", true);
+    json_end_object(&body);
+    buffer_append(&body, "", 1);
+    struct fetch_call call = {
+        .path = "/tokens", .body = (const char *)body.bytes, .wait_ms = 2L * LIMIT_WRITE_MS_MAX};
     struct fetched answer = fetch(config, call);
     int code = 0;
+    buffer_free(&body);
     if (json_of(&answer))
         printf("Token for the shell (CONURE_TOKEN) and the console, shown only once: %s\n",
                json_get_text(answer.json, "token"));

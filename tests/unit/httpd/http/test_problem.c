@@ -5,9 +5,17 @@
 #include <cjson/cJSON.h>
 #include <string.h>
 
+static char *text_of(const struct problem *problem)
+{
+    struct buffer text = {};
+    problem_append(&text, problem);
+    buffer_append(&text, "", 1);
+    return (char *)text.bytes;
+}
+
 static cJSON *render(const struct problem *problem)
 {
-    char *text = problem_render(problem);
+    char *text = text_of(problem);
     size_t length = strlen(text);
     ck_assert_int_eq(text[length - 1], '\n');
     ck_assert_ptr_eq(strchr(text, '\n'), text + length - 1);
@@ -109,7 +117,7 @@ START_TEST(test_problem_revision_is_exact)
     problem_set(&problem, 412, "no");
     problem.has_revision = true;
     problem.revision = UINT64_MAX;
-    char *text = problem_render(&problem);
+    char *text = text_of(&problem);
     ck_assert_ptr_nonnull(strstr(text, "\"revision\":18446744073709551615"));
     free(text);
 }

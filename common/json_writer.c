@@ -1,0 +1,136 @@
+/* The launcher uses this file, so it needs only the C library. */
+#include "common/json_writer.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- numbers ---- */
+
+void json_emit_digits(struct buffer *into, uint64_t number, bool is_signed)
+{
+    if (is_signed && (int64_t)number < 0) {
+        json_emit(into, "-");
+        number = -number;
+    }
+    char *end = text_write_number((char *)buffer_extend(into, TEXT_NUMBER_BYTES), number);
+    into->length = (size_t)((uint8_t *)end - into->bytes);
+}
+
+void json_add_signed(struct buffer *into, const char *name, int64_t number)
+{
+    json_begin_value(into, name);
+    json_emit_digits(into, (uint64_t)number, true);
+}
+
+void json_add_digits(struct buffer *into, const char *name, uint64_t number, bool is_signed)
+{
+    json_begin_value(into, name);
+    json_emit(into, "\"");
+    json_emit_digits(into, number, is_signed);
+    json_emit(into, "\"");
+}
+
+void json_add_real(struct buffer *into, const char *name, double number, int decimals)
+{
+    json_begin_value(into, name);
+    buffer_printf(into, "%.*f", decimals, number);
+}
+
+void json_add_seconds(struct buffer *into, const char *name, uint64_t ms)
+{
+    json_begin_value(into, name);
+    buffer_printf(into, "%.11g", (double)ms / 1000);
+}
+
+/* ---- strings ---- */
+
+static bool is_plain(uint8_t byte)
+{
+    return byte >= 0x20 && byte != 0x7f && byte != '"' && byte != '\\';
+}
+
+static void emit_escape(struct buffer *into, uint8_t byte)
+{
+    static const char names[] = "\"\\\n\r\t\b\f", escapes[] = "\"\\nrtbf",
+                      hex[] = "0123456789abcdef";
+    const char *name = byte ? strchr(names, byte) : nullptr;
+    if (name)
+        buffer_append(into, (char[]){'\\', escapes[name - names]}, 2);
+    else
+        buffer_append(into, (char[]){'\\', 'u', '0', '0', hex[byte >> 4], hex[byte & 15]}, 6);
+}
+
+void json_emit_escaped(struct buffer *into, const uint8_t *bytes, size_t length)
+{
+    for (size_t at = 0; at < length;) {
+        size_t end = at;
+        while (end < length && is_plain(bytes[end]))
+            end++;
+        buffer_append(into, bytes + at, end - at);
+        if (end < length)
+            emit_escape(into, bytes[end++]);
+        at = end;
+    }
+}
+
+void json_add_string(struct buffer *into, const char *name, const void *bytes, size_t length)
+{
+    json_begin_value(into, name);
+    json_emit(into, "\"");
+    json_emit_escaped(into, bytes, length);
+    json_emit(into, "\"");
+}
+
+void json_add_text(struct buffer *into, const char *name, const char *text)
+{
+    json_add_string(into, name, text, strlen(text));
+}
+
+void json_add_printf(struct buffer *into, const char *name, const char *format, ...)
+{
+    char *text;
+    va_list arguments;
+    va_start(arguments, format);
+    if (vasprintf(&text, format, arguments) < 0)
+        memory_fail(0);
+    va_end(arguments);
+    json_add_text(into, name, text);
+    free(text);
+}
+
+void json_add_time(struct buffer *into, const char *name, uint64_t ms_since_1970)
+{
+    char time[32];
+    text_format_time(ms_since_1970, time);
+    if (ms_since_1970)
+        json_add_text(into, name, time);
+    else
+        json_add_null(into, name, nullptr);
+}
+
+void json_add_label(struct buffer *into, const char *name, const uint8_t *bytes, size_t length)
+{
+    json_begin_value(into, name);
+    json_emit(into, length ? "\"" : "null");
+    for (size_t at = 0, taken; at < length; at += taken ? taken : 1) {
+        taken = utf8_length(bytes + at, length - at);
+        if (taken)
+            json_emit_escaped(into, bytes + at, taken);
+        else
+            buffer_printf(into, "\\\\x%02x", bytes[at]);
+    }
+    if (length)
+        json_emit(into, "\"");
+}
+
+void json_add_raw(struct buffer *into, const char *name, struct bytes json)
+{
+    json_begin_value(into, name);
+    buffer_append(into, json.bytes, json.length);
+}
+
+void json_append_string(struct buffer *into, const void *bytes, size_t length)
+{
+    json_add_string(into, JSON_ALONE, bytes, length);
+}
