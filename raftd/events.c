@@ -30,9 +30,11 @@ void events_on_role(struct raftd *raftd)
     }
     if (!consensus_is_leader(raftd->consensus)) {
         seeds_search(raftd->seeds);
+        snapshot_out_stop_all(raftd->snapshot_out, "this node is not the leader any more");
+    }
+    if (!raft_owns_term(raft)) {
         reads_on_leadership_lost(raftd->reads, &raftd->returned);
         leases_on_leadership_lost(raftd->leases);
-        snapshot_out_stop_all(raftd->snapshot_out, "this node is not the leader any more");
     }
     router_on_role(raftd->router);
 }

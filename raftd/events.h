@@ -16,7 +16,7 @@ struct raftd;
 void events_send(struct raftd *raftd, const struct raft_message *message);
 /* The read with this number may be answered from a store that has applied `index`. */
 void events_on_read(struct raftd *raftd, uint64_t read, uint64_t index);
-/* The role, the leader or the term has changed. If this node is not the leader, all reads that were
+/* The role, the leader or the term has changed. Unless raft_owns_term is true, all reads that were
  * not answered are void. */
 void events_on_role(struct raftd *raftd);
 /* The log does not contain the entries from this index on any more. */

@@ -52,7 +52,9 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     memset(status, 0, sizeof(*status));
     strcpy(status->node_id, raftd->config->node_id);
     identity_format_cluster(consensus_identity(raftd->consensus), status->cluster_id);
-    status->state = (uint8_t)(raft->role == RAFT_PRE_CANDIDATE ? RAFT_CANDIDATE : raft->role);
+    status->state = (uint8_t)(raft->role == RAFT_PRE_CANDIDATE   ? RAFT_CANDIDATE
+                              : raft->role == RAFT_PAUSED_LEADER ? RAFT_FOLLOWER
+                                                                 : raft->role);
     status->term = consensus_hard_state(raftd->consensus)->raft.term;
     consensus_fill_hint(raftd->consensus, &status->leader);
     status->commit_index = raft->commit_index;

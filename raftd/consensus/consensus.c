@@ -130,7 +130,8 @@ static bool consensus_is_still_leaderless(struct consensus *consensus)
 
 static void consensus_log_role(struct consensus *consensus)
 {
-    static const char *const names[] = {"", "follower", "candidate", "leader", "pre_candidate"};
+    static const char *const names[] = {"",       "follower",      "candidate",
+                                        "leader", "pre_candidate", "paused_leader"};
     const struct raft *raft = &consensus->raft;
     if (consensus_is_still_leaderless(consensus))
         return;

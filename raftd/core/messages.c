@@ -83,7 +83,7 @@ static bool check_term(struct raft *raft, const struct raft_message *message,
         return false;
     }
     bool is_from_leader = messages[message->type].is_from_leader;
-    if (is_from_leader && message->term == raft->hard_state.term && raft->role == RAFT_LEADER) {
+    if (is_from_leader && message->term == raft->hard_state.term && raft_owns_term(raft)) {
         update->outcome = RAFT_REFUSED; /* there cannot be a second leader in this term */
         return false;
     }

@@ -21,8 +21,10 @@
  *  - A member that has lost entries which it had acknowledged receives nothing more and does not
  *    count (follower.c: raft_on_heartbeat; replication.c). It votes as if it still had them
  *    (votes.c: is_log_as_new).
- *  - A leader steps down if a majority does not answer, if its entries do not reach a majority, or
- *    if its disk hangs (roles.c: leader_tick). */
+ *  - A leader pauses if a majority does not answer, until one does or its election timeout ends
+ *    (roles.c: leader_tick, leader_on_reply).
+ *  - A leader steps down if its entries do not reach a majority, or if its disk hangs (roles.c:
+ *    leader_tick). */
 #include "raftd/core/raft_private.h"
 
 #include <assert.h>

@@ -34,6 +34,9 @@ enum raft_role {
     RAFT_CANDIDATE = 2,
     RAFT_LEADER = 3,
     RAFT_PRE_CANDIDATE = 4, /* asks whether it could win before it begins a new term (thesis 9.6) */
+    /* Hears no majority, so it acts like a follower without a leader. But it keeps its reads, and
+     * leads again if the replies were only late (README.md). */
+    RAFT_PAUSED_LEADER = 5,
 };
 enum raft_kind { RAFT_COMMAND = 1, RAFT_NOOP = 2, RAFT_CONFIGURATION = 3 };
 
@@ -139,7 +142,7 @@ struct raft_update {
     uint32_t reads_count; /* these reads may use a store that has applied `read_index` */
     uint64_t reads[RAFT_READS_MAX];
     uint64_t read_index;
-    /* The role, the leader or the term has changed. If this node is not the leader, all reads that
+    /* The role, the leader or the term has changed. Unless raft_owns_term is true, all reads that
      * were not answered are void. */
     bool role_changed;
 };
@@ -238,6 +241,8 @@ bool raft_needs_snapshot(const struct raft *raft, uint64_t index, uint64_t term)
 /* The log lacks entries that this node had acknowledged, because the disk was restored from an
  * older copy. */
 bool raft_lacks_entries(const struct raft *raft);
+/* This node is the leader, or has only paused. */
+bool raft_owns_term(const struct raft *raft);
 /* The leader has committed an entry of its own term, so reads and changes of members are possible
  * (thesis 4.1, 6.4). */
 bool raft_has_committed_own_term(const struct raft *raft);

@@ -32,6 +32,8 @@ raft_handler raft_on_message;
 /* roles.c. `leader` is 0 if it is not known. */
 void become_follower(struct raft *raft, uint64_t term, uint64_t leader, struct raft_update *update);
 void become_leader(struct raft *raft, struct raft_update *update);
+/* A member has replied to this leader, which may end its pause. */
+void leader_on_reply(struct raft *raft, struct progress *progress, struct raft_update *update);
 /* Chooses a new random election timeout, which begins now. */
 uint64_t quick_timeout_ms(struct raft_timing timing);
 void reset_election_timer(struct raft *raft);

@@ -21,7 +21,8 @@ static void reads_release(struct raft *raft, uint32_t count, struct raft_update 
  * before the reads. */
 void round_close(struct raft *raft, struct raft_update *update)
 {
-    if (!raft->round_is_open || !members_have_quorum(raft, answered_round))
+    if (raft->role != RAFT_LEADER || !raft->round_is_open ||
+        !members_have_quorum(raft, answered_round))
         return;
     raft->round_is_open = false;
     reads_release(raft, raft->round_reads, update);

@@ -44,11 +44,11 @@ void raft_on_append_reply(struct raft *raft, const struct raft_event *event,
 {
     const struct raft_message *message = event->message;
     struct progress *progress = members_progress(raft, message->from);
-    if (raft->role != RAFT_LEADER || !progress || message->index > raft->terms.last_index) {
+    if (!raft_owns_term(raft) || !progress || message->index > raft->terms.last_index) {
         update->outcome = RAFT_IGNORED;
         return;
     }
-    progress->silence_ms = 0;
+    leader_on_reply(raft, progress, update);
     if (progress->has_lost_entries)
         return; /* the member sent this before it lost them */
     if (!message->ok) {
@@ -70,11 +70,11 @@ void raft_on_heartbeat_reply(struct raft *raft, const struct raft_event *event,
 {
     const struct raft_message *message = event->message;
     struct progress *progress = members_progress(raft, message->from);
-    if (raft->role != RAFT_LEADER || !progress || message->round > raft->round) {
+    if (!raft_owns_term(raft) || !progress || message->round > raft->round) {
         update->outcome = RAFT_IGNORED;
         return;
     }
-    progress->silence_ms = 0;
+    leader_on_reply(raft, progress, update);
     if (!message->ok)
         progress->has_lost_entries = true;
     if (progress->has_lost_entries)
@@ -125,7 +125,7 @@ void raft_on_unreachable(struct raft *raft, const struct raft_event *event,
 {
     struct progress *progress = members_progress(raft, event->member);
     (void)update;
-    if (raft->role != RAFT_LEADER || !progress)
+    if (!raft_owns_term(raft) || !progress)
         return;
     if (progress->state == PROGRESS_REPLICATE)
         progress_probe(progress);

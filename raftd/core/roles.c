@@ -1,5 +1,5 @@
 /* The roles of a node, and when they end: a follower that hears no leader starts an election
- * (votes.c), and a leader steps down if a majority or its own disk does not answer. */
+ * (votes.c), and a leader pauses or steps down if a majority or its own disk does not answer. */
 #include "raftd/core/raft_private.h"
 
 #include "raftd/core/quorum.h"
@@ -108,15 +108,40 @@ static void step_down_and_wait(struct raft *raft, struct raft_update *update)
     raft->election_timeout_ms += raft->timing.disk_ms;
 }
 
+bool raft_owns_term(const struct raft *raft)
+{
+    return raft->role == RAFT_LEADER || raft->role == RAFT_PAUSED_LEADER;
+}
+
+static void pause_leading(struct raft *raft, struct raft_update *update)
+{
+    raft->role = RAFT_PAUSED_LEADER;
+    raft->leader = raft->transfer_to = raft->grace_ms = 0;
+    reset_election_timer(raft);
+    update->role_changed = true;
+}
+
+void leader_on_reply(struct raft *raft, struct progress *progress, struct raft_update *update)
+{
+    progress->silence_ms = 0;
+    if (raft->role != RAFT_PAUSED_LEADER || !members_have_quorum(raft, is_heard))
+        return;
+    raft->role = RAFT_LEADER;
+    raft->leader = raft->self;
+    update->role_changed = true;
+    commit_advance(raft, update); /* entries may have become durable meanwhile */
+}
+
 static void leader_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update)
 {
-    for (uint32_t i = 0; i < raft->configuration.members_count; i++)
-        progress_on_tick(&raft->progress[i], elapsed_ms, raft->timing.election_ms,
-                         raft->terms.last_index);
     transfer_tick(raft, elapsed_ms);
     if (raft_has_committed_own_term(raft)) /* until then, followers may be truncating their logs */
         raft->grace_ms = 0;
-    if (!members_have_quorum(raft, is_heard) || is_disk_hung(raft)) {
+    if (!members_have_quorum(raft, is_heard)) {
+        pause_leading(raft, update);
+        return;
+    }
+    if (is_disk_hung(raft)) {
         become_follower(raft, raft->hard_state.term, 0, update);
         return;
     }
@@ -134,6 +159,9 @@ void raft_on_tick(struct raft *raft, const struct raft_event *event, struct raft
 {
     bool is_waiting = raft->persisted_index < raft->terms.last_index;
     raft->disk_ms = is_waiting ? raft->disk_ms + event->elapsed_ms : 0;
+    for (uint32_t i = 0; raft_owns_term(raft) && i < raft->configuration.members_count; i++)
+        progress_on_tick(&raft->progress[i], event->elapsed_ms, raft->timing.election_ms,
+                         raft->terms.last_index);
     if (raft->role == RAFT_LEADER) {
         leader_tick(raft, event->elapsed_ms, update);
         return;
@@ -143,6 +171,8 @@ void raft_on_tick(struct raft *raft, const struct raft_event *event, struct raft
         return;
     bool is_due = raft->silence_ms >= raft->election_timeout_ms ||
                   (raft_is_only_voter(raft) && !raft->leader);
+    if (is_due && raft->role == RAFT_PAUSED_LEADER)
+        become_follower(raft, raft->hard_state.term, 0, update);
     if (is_due && raft->disk_ms < raft->timing.disk_ms && raft_may_campaign(raft))
         pre_campaign(raft, update);
 }

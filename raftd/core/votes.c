@@ -117,7 +117,7 @@ static void count_votes(struct raft *raft, struct raft_update *update)
 }
 
 /* Nodes for which this is true refuse to vote. So a node that was removed or partitioned cannot
- * disturb the cluster. A leader that does not hear a majority steps down (roles.c). */
+ * disturb the cluster. A leader that does not hear a majority pauses (roles.c). */
 bool raft_hears_leader(const struct raft *raft)
 {
     return raft->role == RAFT_LEADER ||

@@ -26,6 +26,7 @@ struct lease_barrier {
     bool is_open;
     unsigned asks;
     uint64_t ask_ms;
+    uint64_t hold_ms; /* until then, a barrier of this node does not advance */
     struct loop_timer timer;
 
     uint64_t numbers;           /* that this process has chosen */
@@ -214,7 +215,9 @@ void lease_barrier_flush(struct lease_barrier *barrier)
         barrier->is_open = barrier->is_open && barrier->leader;
         barrier->passed_ms = 0; /* each process has its own clock for leases */
     }
-    if (barrier->is_open)
+    if (consensus_raft(options->consensus)->role == RAFT_PAUSED_LEADER)
+        barrier->hold_ms = now_ms + member_silence_ms(options);
+    if (barrier->is_open && (barrier->leader || now_ms >= barrier->hold_ms))
         advance(barrier);
     if (barrier->is_calling || (barrier->is_open && !barrier->leader) ||
         now_ms < barrier->call_ms || !consensus_is_leader(options->consensus) ||

@@ -4,7 +4,10 @@
  * and for the other members. Each of those waits for its own front ends.
  *
  * A process that has failed must not keep leases alive. So the question is repeated, and a process
- * that leaves it unanswered is not waited for again until it answers. */
+ * that leaves it unanswered is not waited for again until it answers.
+ *
+ * If the leader pauses, the silent members may only be late, and their renewals with them. So its
+ * barrier waits during the pause, and afterwards for as long as a member may be silent. */
 #pragma once
 
 #include "proto/hello.h"

@@ -103,7 +103,7 @@ MISSES = [
      ]),
     ("a slow leader steps down among slow followers", "c8ea9a5c",
      "tests/unit/scenarios/conure-scenario", "tests/unit/scenarios/slow_leader.txt", [
-         ("raftd/core/roles.c", "|| is_disk_hung(raft))", "|| raft->disk_ms >= raft->timing.disk_ms)"),
+         ("raftd/core/roles.c", "if (is_disk_hung(raft))", "if (raft->disk_ms >= raft->timing.disk_ms)"),
      ]),
     ("a repair takes a snapshot without acknowledged entries", None,
      "tests/unit/raftd/whole/raftd_test_repair_offer", "test_snapshot_for_a_repair_contains_the_whole_log", [

@@ -281,8 +281,8 @@ MUTANTS = [
          "return raft->progress[position].silence_ms < raft->timing.election_ms;"),
     ]),
     ("a leader whose disk hangs does not step down", "disk hangs", [
-        ("|| is_disk_hung(raft)) {",
-         ") {"),
+        ("if (is_disk_hung(raft)) {",
+         "if (0) {"),
     ]),
     ("a candidate does not repeat a request that was lost", "wedge", [
         ("    if (raft->heartbeat_ms >= raft->timing.heartbeat_ms)\n"

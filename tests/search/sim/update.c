@@ -133,7 +133,7 @@ static void carry_out(struct cluster *cluster, struct node *node, const struct p
     }
     if (node->raft.role == RAFT_LEADER && copy.role_changed)
         on_new_leader(cluster, node);
-    if (copy.role_changed && node->raft.role != RAFT_LEADER)
+    if (copy.role_changed && !raft_owns_term(&node->raft))
         refuse_reads(cluster, node);
     check_commit(cluster, node, commit_before);
     for (uint32_t i = 0; i < copy.messages_count; i++) {

@@ -193,6 +193,7 @@ static const char *const roles[] = {
     [RAFT_CANDIDATE] = "candidate",
     [RAFT_LEADER] = "leader",
     [RAFT_PRE_CANDIDATE] = "pre-candidate",
+    [RAFT_PAUSED_LEADER] = "paused leader",
 };
 
 static void role_print(FILE *out, const struct raft *raft)

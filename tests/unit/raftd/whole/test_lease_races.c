@@ -140,6 +140,36 @@ START_TEST(test_hung_processes_delay_an_expiry_by_a_second)
 }
 END_TEST
 
+/* The members' replies are late, and so may be renewals that have reached the members in time. */
+START_TEST(test_pause_of_the_leader_keeps_renewals_and_holds_the_barrier)
+{
+    world_start(3);
+    uint64_t term = core()->hard_state.term;
+    members.are_silent = true;
+    struct call *renewal = call_renew();
+    world_advance(ELECTION_MS - STEP_MS);
+    bus_reply(&storaged.due_route, PROTO_LEASE_DUE_OK, lease_due_message(7));
+    world_settle();
+    world_advance(3 * STEP_MS);
+    ck_assert(!consensus_has_leader(raftd.consensus));
+    members.are_silent = false;
+    events_on_message(&raftd, &(struct raft_message){.type = RAFT_HEARTBEAT_REPLY,
+                                                     .from = OTHER,
+                                                     .to = core()->self,
+                                                     .term = term,
+                                                     .index = core()->terms.last_index,
+                                                     .round = core()->round,
+                                                     .ok = true});
+    ck_assert_uint_eq(status_of(renewal), PROTO_STATUS_OK);
+    world_advance(ELECTION_MS - STEP_MS);
+    ck_assert_uint_eq(storaged.passed_ms, 0);
+    world_advance(ELECTION_MS + STEP_MS);
+    ck_assert_uint_eq(storaged.passed_ms, 7);
+    ck_assert_uint_eq(core()->hard_state.term, term);
+    world_stop();
+}
+END_TEST
+
 /* The new process would let leases expire without a barrier until it gets LEASE_DUE. */
 START_TEST(test_restart_of_storaged_cancels_the_barrier)
 {
@@ -160,4 +190,5 @@ UNIT_MAIN("lease_races", test_restart_of_storaged_cancels_the_barrier,
           test_renewal_alone_replaces_a_leader_whose_storaged_hangs,
           test_poll_waits_for_the_whole_log, test_report_for_an_earlier_leadership_is_ignored,
           test_expiry_ends_no_later_lease_with_the_same_id,
+          test_pause_of_the_leader_keeps_renewals_and_holds_the_barrier,
           test_hung_processes_delay_an_expiry_by_a_second)
