@@ -24,7 +24,7 @@ struct request {
     uint64_t retry_ms;   /* held: it is not routed again before */
     uint64_t leader;     /* forwarded: to this member */
     uint64_t entry_term; /* forwarded: of the entries that it creates */
-    bool is_superseded;  /* forwarded: a copy is retried, so the reply is ignored */
+    bool is_superseded;  /* forwarded: a copy is retried, so only a success is passed on */
 };
 TAILQ_HEAD(request_queue, request);
 

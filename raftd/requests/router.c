@@ -179,6 +179,41 @@ static bool is_refused_by_non_leader(uint16_t type, struct wire_reader body)
     return type == PROTO_REFUSED && wire_get_u16(&body) == PROTO_STATUS_NOT_LEADER;
 }
 
+/* The attempt in this queue whose reply the front end at `route` is waiting for, or nullptr. */
+static struct request *find_attempt(struct request_queue *queue, const struct bus_route *route)
+{
+    for (struct request *each = TAILQ_FIRST(queue); each; each = TAILQ_NEXT(each, link))
+        if (!each->is_superseded && each->route.link == route->link &&
+            each->route.correlation == route->correlation)
+            return each;
+    return nullptr;
+}
+
+/* Ends the retry of a superseded request. Returns false if the front end has its reply already. */
+static bool cancel_retry(struct router *router, const struct request *request)
+{
+    struct request *sent = find_attempt(&router->forwarded, &request->route);
+    struct request *held = find_attempt(&router->held, &request->route);
+    bool has_retry = sent || held;
+    if (sent)
+        sent->is_superseded = true;
+    if (held) {
+        TAILQ_REMOVE(&router->held, held, link);
+        router->held_count--;
+        request_free(held);
+    }
+    return has_retry;
+}
+
+/* The replies to reads and lease calls begin with their status. */
+static bool is_success(enum bus_end end, uint16_t type, const struct wire_reader *body)
+{
+    if (end != BUS_REPLIED || type == PROTO_REFUSED)
+        return false;
+    struct wire_reader reply = *body;
+    return wire_get_u16(&reply) == PROTO_STATUS_OK;
+}
+
 /* Without a reply, a write that has left this node may or may not have been applied. It is never sent
  * again (invariant 8). */
 static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
@@ -187,7 +222,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
     struct router *router = request->router;
     assert(!request->is_superseded || rule_of(router, request)->retry == IF_LOST);
     TAILQ_REMOVE(&router->forwarded, request, link);
-    if (request->is_superseded) {
+    if (request->is_superseded && !(is_success(end, type, body) && cancel_retry(router, request))) {
         request_free(request);
     } else if (end != BUS_REPLIED && end != BUS_NOT_SENT &&
                rule_of(router, request)->retry != IF_LOST) {

@@ -229,6 +229,55 @@ START_TEST(test_write_waits_for_a_silent_leader_until_another_one_leads)
 }
 END_TEST
 
+static void reply_index(uint16_t status)
+{
+    struct buffer body = {0};
+    read_index_ok_encode(&body, &(struct read_index_reply){.status = status});
+    reply(PROTO_READ_INDEX_OK, &body);
+}
+
+/* The first attempt is answered while its retry is held, or after that was forwarded. */
+static void expect_late_reply(uint16_t status, bool is_retry_sent, uint16_t expected)
+{
+    start_follower();
+    struct call *call = call_read();
+    ck_assert_uint_eq(status_of(call), PENDING);
+    void *first = members.context;
+    events_on_silent(&raftd, OTHER);
+    if (is_retry_sent)
+        world_advance(ROUTER_POLL_MS);
+    void *second = members.context;
+    members.context = first;
+    reply_index(status);
+    ck_assert_uint_eq(status_of(call), expected);
+    ck_assert(router_is_idle(raftd.router) == (expected != PENDING));
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 1u + is_retry_sent);
+    members.context = second;
+    if (is_retry_sent)
+        reply_index(PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK);
+    world_stop();
+}
+
+START_TEST(test_late_success_ends_a_held_retry)
+{
+    expect_late_reply(PROTO_STATUS_OK, false, PROTO_STATUS_OK);
+}
+END_TEST
+
+START_TEST(test_late_success_overtakes_a_forwarded_retry)
+{
+    expect_late_reply(PROTO_STATUS_OK, true, PROTO_STATUS_OK);
+}
+END_TEST
+
+START_TEST(test_late_failure_waits_for_the_retry)
+{
+    expect_late_reply(PROTO_STATUS_UNAVAILABLE, true, PENDING);
+}
+END_TEST
+
 START_TEST(test_read_does_not_wait_for_a_silent_connection)
 {
     start_follower();
@@ -507,7 +556,8 @@ UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_ter
           test_follower_that_is_told_of_its_removal_refuses_at_once,
           test_write_waits_before_a_full_socket_and_is_refused_in_time,
           test_write_waits_for_a_silent_leader_until_another_one_leads,
-          test_read_does_not_wait_for_a_silent_connection,
+          test_read_does_not_wait_for_a_silent_connection, test_late_success_ends_a_held_retry,
+          test_late_success_overtakes_a_forwarded_retry, test_late_failure_waits_for_the_retry,
           test_write_is_held_longer_only_just_after_a_silence,
           test_short_election_timeout_does_not_shorten_the_wait_for_a_known_leader,
           test_write_outlasts_a_short_outage_in_which_the_leader_is_lost,
