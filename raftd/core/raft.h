@@ -155,6 +155,11 @@ struct raft_timing {
     uint64_t disk_ms;
 };
 
+struct raft_read {
+    uint64_t read;
+    uint64_t round; /* the first round of heartbeats after its arrival */
+};
+
 struct raft {
     uint64_t self; /* the member number of this node; 0: it belongs to no cluster */
     struct raft_timing timing;
@@ -192,12 +197,10 @@ struct raft {
     /* Leader. */
     uint64_t term_first_index; /* its no-op; only entries from there on are committed by counting */
     uint64_t transfer_to;      /* 0: there is no transfer */
-    uint64_t round; /* of heartbeats; replies to it confirm that this node is the leader */
-    bool round_is_open;
+    uint64_t round;       /* of heartbeats; replies to it confirm that this node is the leader */
     uint64_t round_index; /* the commit index when the round began */
-    uint32_t round_reads; /* the first so many reads wait for this round, the others for the next */
     uint32_t reads_count;
-    uint64_t reads[RAFT_READS_MAX];
+    struct raft_read reads[RAFT_READS_MAX]; /* the oldest first */
 };
 
 /* The state on disk, with which a node starts as a follower. */

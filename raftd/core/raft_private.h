@@ -66,6 +66,8 @@ raft_handler raft_on_sent, raft_on_snapshot_sent;
 raft_handler raft_on_bytes_arrived, raft_on_entries_late, raft_on_unreachable;
 
 /* reads.c */
+/* Lets the next heartbeats belong to a new round, if reads need one. Returns whether they do. */
+bool round_begin(struct raft *raft);
 void round_open(struct raft *raft, struct raft_update *update);
 void round_close(struct raft *raft, struct raft_update *update);
 raft_handler raft_on_read;

@@ -1,45 +1,61 @@
 /* Linearizable reads, without leases: thesis 6.4. */
 #include "raftd/core/raft_private.h"
 
-static bool answered_round(const struct raft *raft, uint32_t position)
+#include "raftd/core/quorum.h"
+
+/* The newest round that a majority has answered. */
+static uint64_t confirmed_round(const struct raft *raft)
 {
-    return raft->progress[position].round >= raft->round;
+    uint64_t answered[RAFT_MEMBERS_MAX];
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < raft->configuration.members_count; i++) {
+        const struct raft_member *member = &raft->configuration.members[i];
+        if (member->voter)
+            answered[voters++] =
+                member->number == raft->self ? raft->round : raft->progress[i].round;
+    }
+    return voters ? quorum_index(answered, voters) : 0;
 }
 
-static void reads_release(struct raft *raft, uint32_t count, struct raft_update *update)
-{
-    for (uint32_t i = 0; i < count; i++)
-        update->reads[update->reads_count++] = raft->reads[i];
-    update->read_index = raft->round_index;
-    for (uint32_t i = count; i < raft->reads_count; i++)
-        raft->reads[i - count] = raft->reads[i];
-    raft->reads_count -= count;
-}
-
-/* If a majority answers a round that began after the reads arrived, there was no leader in a newer
- * term at that time. So the commit index of that time covers every write that was acknowledged
- * before the reads. */
+/* If a majority answers a round that began after a read arrived, there was no leader in a newer
+ * term at that time. So the commit index of that time, or a later one, covers every write that was
+ * acknowledged before the read. */
 void round_close(struct raft *raft, struct raft_update *update)
 {
-    if (raft->role != RAFT_LEADER || !raft->round_is_open ||
-        !members_have_quorum(raft, answered_round))
+    if (raft->role != RAFT_LEADER || !raft->reads_count)
         return;
-    raft->round_is_open = false;
-    reads_release(raft, raft->round_reads, update);
+    uint64_t confirmed = confirmed_round(raft);
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < raft->reads_count; i++) {
+        if (raft->reads[i].round > confirmed) {
+            raft->reads[kept++] = raft->reads[i];
+        } else {
+            update->reads[update->reads_count++] = raft->reads[i].read;
+            update->read_index = raft->round_index;
+        }
+    }
+    raft->reads_count = kept;
 }
 
-/* There is one round at a time. Reads that arrive meanwhile share the next one. */
+bool round_begin(struct raft *raft)
+{
+    bool is_wanted = raft->reads_count && raft->reads[raft->reads_count - 1].round > raft->round;
+    if (!is_wanted || !raft_has_committed_own_term(raft))
+        return false;
+    raft->round++;
+    raft->round_index = raft->commit_index;
+    return true;
+}
+
+/* Reads that arrive during a round share the next one. It begins when the previous one has ended, or
+ * with the next regular heartbeat, so that a slow network does not cost a read two round trips. */
 void round_open(struct raft *raft, struct raft_update *update)
 {
-    if (raft->round_is_open || !raft->reads_count || !raft_has_committed_own_term(raft))
+    bool is_open = raft->reads_count && raft->reads[0].round <= raft->round;
+    if (is_open || !round_begin(raft))
         return;
-    raft->round++;
-    raft->round_is_open = true;
-    raft->round_index = raft->commit_index;
-    raft->round_reads = raft->reads_count;
-    if (members_have_quorum(raft, answered_round)) /* there is no other voter */
-        round_close(raft, update);
-    else
+    round_close(raft, update); /* there may be no other voter */
+    if (raft->reads_count)
         heartbeats_send(raft, update);
 }
 
@@ -64,7 +80,7 @@ void raft_on_read(struct raft *raft, const struct raft_event *event, struct raft
     } else if (raft->reads_count == RAFT_READS_MAX) {
         update->outcome = RAFT_BUSY;
     } else {
-        raft->reads[raft->reads_count++] = event->read;
+        raft->reads[raft->reads_count++] = (struct raft_read){event->read, raft->round + 1};
         round_open(raft, update);
     }
 }

@@ -48,7 +48,6 @@ void become_follower(struct raft *raft, uint64_t term, uint64_t leader, struct r
     reset_election_timer(raft);
     raft->transfer = false;
     raft->transfer_to = 0;
-    raft->round_is_open = false;
     raft->reads_count = 0;
 }
 
@@ -59,7 +58,6 @@ void become_leader(struct raft *raft, struct raft_update *update)
     raft->timeout_base_ms = raft->timing.election_ms;
     raft->transfer_to = 0;
     raft->disk_ms = 0;
-    raft->round_is_open = false;
     raft->reads_count = 0;
     update->role_changed = true;
     for (uint32_t i = 0; i < raft->configuration.members_count; i++) {
@@ -150,8 +148,10 @@ static void leader_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_upda
         return;
     }
     raft->heartbeat_ms += elapsed_ms;
-    if (raft->heartbeat_ms >= raft->timing.heartbeat_ms)
+    if (raft->heartbeat_ms >= raft->timing.heartbeat_ms) {
+        (void)round_begin(raft);
         heartbeats_send(raft, update);
+    }
 }
 
 /* A single voter starts an election at once, because nobody else can lead. */

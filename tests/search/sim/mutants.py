@@ -157,21 +157,19 @@ MUTANTS = [
          "           (0 &&"),
     ]),
     ("read before the term's first commit", "read before commit", [
-        ("if (raft->round_is_open || !raft->reads_count || !raft_has_committed_own_term(raft))",
-         "if (raft->round_is_open || !raft->reads_count)"),
+        ("if (!is_wanted || !raft_has_committed_own_term(raft))",
+         "if (!is_wanted)"),
     ]),
     ("read without a round", "lease", [
-        ("if (members_have_quorum(raft, answered_round)) /* there is no other voter */\n"
-         "        round_close(raft, update);",
-         "if (1)\n"
-         "        reads_release(raft, raft->round_reads, update), raft->round_is_open = false;"),
+        ("uint64_t confirmed = confirmed_round(raft);",
+         "uint64_t confirmed = raft->round + 0 * confirmed_round(raft);"),
     ]),
     ("round used again", "read id reused", [
-        ("        return;\n"
-         "    raft->round++;\n"
-         "    raft->round_is_open = true;",
-         "        return;\n"
-         "    raft->round_is_open = true;"),
+        ("    raft->round++;\n"
+         "    raft->round_index = raft->commit_index;",
+         "    for (uint32_t i = 0; i < raft->reads_count; i++)\n"
+         "        raft->reads[i].round = raft->round;\n"
+         "    raft->round_index = raft->commit_index;"),
     ]),
     ("messages of an old term count", "terms", [
         ("if (message->term < raft->hard_state.term) {",
@@ -277,8 +275,8 @@ MUTANTS = [
          "    else if (0)"),
     ]),
     ("reads on a lease", "lease", [
-        ("return raft->progress[position].round >= raft->round;",
-         "return raft->progress[position].silence_ms < raft->timing.election_ms;"),
+        ("raft->round : raft->progress[i].round;",
+         "raft->round : raft->progress[i].silence_ms < raft->timing.election_ms ? raft->round : 0;"),
     ]),
     ("a leader whose disk hangs does not step down", "disk hangs", [
         ("if (is_disk_hung(raft)) {",

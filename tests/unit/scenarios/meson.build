@@ -28,6 +28,7 @@ foreach name : [
   'paused_leader',
   'reads',
   'reads_forwarded',
+  'reads_slow_network',
   'restored_copy',
   'slow_follower',
   'slow_leader',
