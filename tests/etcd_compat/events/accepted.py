@@ -23,7 +23,7 @@ VARIABLE = [
     ("rolling_restart: connection .*", {"no connection"}, "The listener closes before or after the streams."),
     ("(leader_crash|removed_.*): (.*put|.*list)", {"UNAVAILABLE"},
      "The member ends without completing its requests."),
-    (f"({MEMBER_ENDS}|leader_change|quorum_loss.*|slow_election): (.*put|list|lock|campaign)|partition.*put",
+    (f"({MEMBER_ENDS}|leader_change|quorum_loss.*|sudden_spikes): (.*put|list|lock|campaign)|partition.*put",
      {TIMED_OUT, f"HTTP 503 {TIMED_OUT}"}, "A request is lost with the old leader."),
     (f"{MEMBER_ENDS}: (.*hasleader watch|keep-alive)", {NO_LEADER, f"HTTP 503 {NO_LEADER}"},
      "The stream resumes during an election."),

@@ -76,8 +76,8 @@ def partition_of_leader(store, report):
     partition(store, report, store.leader())
 
 
-def slow_election(store, report):
-    """The leader steps down, and the members need several seconds to notice that and to elect the next one."""
+def sudden_spikes(store, report):
+    """Depending on the phase, a leader steps down. The members then need several seconds to elect the next one."""
     def report_all_but_no_leader(name, *outcomes):
         """Whether a member has no leader for three election timeouts depends on random timers."""
         report(name, *(each for each in outcomes if name not in REQUIRING_LEADER or NO_LEADER not in each))

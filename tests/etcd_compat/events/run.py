@@ -37,7 +37,7 @@ GROUPS = {
                                        events.removed_leader]),
     "members": Group("long", False, [events.fourth_member, events.removed_follower]),
     "partitions": Group("network", False, [network.partition_of_follower, network.partition_of_leader]),
-    "spikes": Group("network", False, [network.slow_election]),
+    "spikes": Group("network", False, [network.sudden_spikes]),
 }
 
 
