@@ -1,7 +1,8 @@
 // usage: client PREFIX TIMEOUT LEASE ENDPOINT...
 //
-// One client of etcd's Go library, for clients.py. Each line of the input is "ID write KEY", "ID read KEY" or
-// "ID renew -". The response is the same ID, and "ok" or an error. The watch of PREFIX prints "event KEY".
+// One client of etcd's Go library, for clients.py. Each line of the input is "ID write KEY", "ID read KEY",
+// "ID renew -" or "ID hold SECONDS". The response is the same ID, and "ok" or an error. The watch of PREFIX prints
+// "event KEY".
 package main
 
 import (
@@ -55,6 +56,23 @@ func renew(ctx context.Context) error {
 	return err
 }
 
+// Keeps a new lease alive, as a session does. It succeeds when the library gives the lease up, which the library also
+// does on its own if it has had no response for a whole TTL.
+func hold(ctx context.Context, seconds string) error {
+	ttl, _ := strconv.ParseInt(seconds, 10, 64)
+	granted, err := client.Grant(ctx, ttl)
+	if err != nil {
+		return err
+	}
+	responses, err := client.KeepAlive(context.Background(), granted.ID)
+	if err != nil {
+		return err
+	}
+	for range responses {
+	}
+	return nil
+}
+
 func do(verb, key string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -68,6 +86,8 @@ func do(verb, key string) error {
 			return errors.New("missing")
 		}
 		return err
+	case "hold":
+		return hold(ctx, key)
 	}
 	return renew(ctx)
 }

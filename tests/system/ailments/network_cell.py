@@ -9,12 +9,14 @@ import http.client
 import itertools
 import os
 import pathlib
+import random
 import signal
 import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from clients import in_background
 from support.lib.distance import Mesh
 from support.lib.process import send
 from sweep_cell import ROLES, run_cell, scene_in_memory
@@ -25,12 +27,14 @@ DOWN = -1
 MEGABIT = 1e6 / 8
 DEEP_QUEUE_S = 0.3
 LARGE_BYTES = 500_000
+SESSION_S = 5
 
 
 class Network:
     """What a cell can do."""
 
-    def __init__(self, scene, mesh):
+    def __init__(self, scene, mesh, seed):
+        self.scene, self.random, self.ended_sessions = scene, random.Random(seed), []
         self.mesh, self.nodes, (self.leader, self.follower, _) = mesh, scene.nodes, scene.nodes
         self.writers, self.large_writes = ThreadPoolExecutor(32), []
 
@@ -44,6 +48,17 @@ class Network:
         """Sends large values to the first leader, all at once and without retries."""
         for _ in range(count):
             self.large_writes.append(self.writers.submit(self.write_large, len(self.large_writes)))
+
+    def keep_session(self, client, pause_s):
+        time.sleep(pause_s)
+        while True:
+            if client.send("hold", SESSION_S) == "ok":
+                self.ended_sessions.append(client.name)
+
+    def open_sessions(self):
+        """Each client keeps a short lease alive, and takes a new one whenever its library has given that one up."""
+        for client in self.scene.clients:
+            in_background(self.keep_session, client, self.random.uniform(0, 2))
 
     def drains(self):
         """How often a node has sent the clients of its etcd port away."""
@@ -66,13 +81,14 @@ def delay_spikes(network):
 
 
 def sudden_spikes(network):
-    """A route changes to a long detour and back. The pause lets the spikes meet the timers in different phases."""
+    """A route changes to a long detour and back. The spikes meet the timers in random phases."""
+    network.open_sessions()
     for _ in range(4):
-        yield 2
+        yield network.random.uniform(2, 3)
         network.mesh.shape(1.2)
         yield 4
         network.mesh.shape(NEAR_S)
-        yield 3.3
+        yield 3
 
 
 def stalled_cpus(network):
@@ -154,6 +170,7 @@ def disturbance(network, cell):
     player.result()
     figures["megabytes"] = round((network.mesh.sent_bytes() - before) / 1e6, 1)
     figures["drains"] = network.drains() - drains
+    figures["ended sessions"] = len(network.ended_sessions)
     assert figures["megabytes"], "the packets between members bypass the router"
     network.heal()
     figures["failed large writes"] = sum(not write.result() for write in network.large_writes)
@@ -164,7 +181,7 @@ def main(server, folder, seed):
     mesh = Mesh(hosts)
     mesh.shape(NEAR_S)
     scene = scene_in_memory(server, hosts, folder, has_key=True)
-    run_cell(scene, folder, seed, affected, disturbance(Network(scene, mesh), cell))
+    run_cell(scene, folder, seed, affected, disturbance(Network(scene, mesh, seed), cell))
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ from sweeps import REQUESTS, Sweep, main
 STRAY = 2  # failures of a client where the goal is none
 FEW = REQUESTS // 10
 FAILURES = {"stalled-cpus": FEW, "thin-leader": FEW, "firewall": FEW}
-BOUNDS = {"spikes": {"drains": 0}, "sudden-spikes": {"elections": 8, "drains": 0},
+BOUNDS = {"spikes": {"drains": 0}, "sudden-spikes": {"drains": 0, "ended sessions": 0},
           "stalled-cpus": {"elections": 1}, "firewall": {"elections": 6},
           "thin-follower": {"megabytes": 24, "failed large writes": 0}, "thin-leader": {"megabytes": 26}}
 
@@ -26,7 +26,8 @@ def client_bounds(cell, client):
 
 COLUMNS = {"MB, F": ("megabytes that the members sent to each other, and failed writes of large values",
                      lambda result: f"{result['megabytes']}, {result['failed large writes']}"),
-           "D": ("how often a node has drained its connections", lambda result: str(result["drains"]))}
+           "D": ("how often a node has drained its connections", lambda result: str(result["drains"])),
+           "S": ("leases of 5 s that a client has given up", lambda result: str(result["ended sessions"]))}
 
 if __name__ == "__main__":
     sys.exit(main(Sweep(__doc__, "network_cell.py", CELLS, bounds, client_bounds, COLUMNS, ["/dev/net/tun"])))

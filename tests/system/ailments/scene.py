@@ -26,7 +26,7 @@ class Scene:
 
     def __init__(self, build, is_etcd, role, hosts, folder, **options):
         """The options are those of a cluster of ConureDB."""
-        self.is_etcd, self.role, self.begun = is_etcd, role, None
+        self.is_etcd, self.role, self.begun, self.clients = is_etcd, role, None, []
         if is_etcd:
             self.cluster = EtcdCluster(build, "--pre-vote", hosts=[], parent=folder)  # the default since etcd 3.5
         else:

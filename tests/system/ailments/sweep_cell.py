@@ -154,6 +154,7 @@ def run_cell(scene, folder, seed, affected, disturbance):
     affected_first = [nodes[role] for role in sorted(ROLES, key=lambda role: role not in affected)]
     scene.patient = affected_first[0]
     clients = [OpenLoop("all", affected_first, seed), *(OpenLoop(role, [node], seed) for role, node in nodes.items())]
+    scene.clients = clients
     share_priority()
     result = {"error": "interrupted"}
     try:
