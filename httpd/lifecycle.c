@@ -19,7 +19,7 @@ static void at_turn_end(struct front *front)
 static void check_streams(struct front *front)
 {
     watches_check(front);
-    if (front->server.is_draining || front->diversion.level >= CLIENTS_READS_DRAINED)
+    if (server_is_stopping(&front->server) || front->grace.level >= CLIENTS_READS_DRAINED)
         lock_waits_drain(httpd_of(front)->lock_waits);
 }
 

@@ -3,9 +3,9 @@
 #include "httpd/api/condition.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
-#include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/reads/reads.h"
 #include "httpd/backend/status/availability_watch.h"
+#include "httpd/backend/waiting.h"
 #include "httpd/backend/writes/key_limits.h"
 #include "httpd/backend/writes/writes.h"
 #include "httpd/http/route.h"
@@ -116,7 +116,7 @@ void answer_too_many_keys(struct request *request)
 void answer_unavailable(struct request *request, const char *detail)
 {
     struct problem problem;
-    if ((request->method & READ_METHODS) && reconnect_try_await(request))
+    if ((request->method & READ_METHODS) && waiting_for_daemon(request))
         return;
     problem_set(&problem, HTTP_SERVICE_UNAVAILABLE, "%s", detail);
     set_leader(&problem, NULL);
@@ -164,7 +164,7 @@ void answer_status(struct request *request, unsigned status, const struct leader
         return;
     }
     if (status == PROTO_STATUS_UNAVAILABLE && (request->method & READ_METHODS) &&
-        reconnect_try_await(request))
+        waiting_for_daemon(request))
         return;
     if (status == PROTO_STATUS_NO_TOKEN && access_is_outdated(request->front))
         status = PROTO_STATUS_UNAVAILABLE;

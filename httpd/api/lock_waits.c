@@ -323,8 +323,8 @@ static void end_for_drain(struct request *request)
 {
     const struct front *front = request->front;
     lock_waits_abandon(data_of(request)->wait);
-    answer_unavailable(request, front->server.is_draining ? "the node is shutting down"
-                                                          : front->diversion.reason.text);
+    answer_unavailable(request, server_is_stopping(&front->server) ? "the node is shutting down"
+                                                                   : front->grace.reason.text);
 }
 
 void lock_waits_add(struct request *request, const struct lock_wait_options *options)
@@ -351,8 +351,8 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     request_set_timeout(request, options->wait_ms ? options->wait_ms : LIMIT_WRITE_MS_MAX,
                         on_timeout);
     set_timer(wait, options->is_repeated ? 0 : options->ttl_ms / 3);
-    if ((request->front->server.is_draining ||
-         request->front->diversion.level >= CLIENTS_READS_DRAINED) &&
+    if ((server_is_stopping(&request->front->server) ||
+         request->front->grace.level >= CLIENTS_READS_DRAINED) &&
         !wait->only_confirms)
         end_for_drain(request);
 }

@@ -8,10 +8,10 @@
 #include "httpd/api/range.h"
 #include "httpd/api/usage.h"
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/changes.h"
 #include "httpd/backend/reads/parts.h"
+#include "httpd/backend/waiting.h"
 #include "httpd/http/reply.h"
 #include "proto/message.h"
 
@@ -325,7 +325,7 @@ static void answer_failure(struct request *request, const struct scan *scan)
         request_move(request, &scans->future);
         watch_future(scans);
     } else if (status == PROTO_STATUS_UNAVAILABLE) {
-        reconnect_await(request);
+        waiting_for_daemon_or_fail(request);
     } else if (status == PROTO_STATUS_GAP) {
         answer_gone(request, scan->head.oldest);
     } else if (status == PROTO_STATUS_BAD_REQUEST && read_of(request)->at_ms) {

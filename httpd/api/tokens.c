@@ -203,7 +203,7 @@ static void answer_changed(struct request *request)
 static void answer_when_known(struct request *request)
 {
     const struct token_write *write = write_of(request);
-    if (share_know_tokens_after(write->index) || request->server->is_draining ||
+    if (share_know_tokens_after(write->index) || server_is_stopping(request->server) ||
         loop_now_ms(request->server->loop) >= write->until_ms)
         answer_changed(request);
     else

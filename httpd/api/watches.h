@@ -37,5 +37,5 @@ int watches_prepare(struct request *request, struct problem *problem);
 void watches_serve(struct request *request);
 
 /* Ends the answers of clients that may not watch any more, and all if the process ends
- * (server.is_draining): those after a complete event. */
+ * (server_is_stopping): those after a complete event. */
 void watches_check(struct front *front);

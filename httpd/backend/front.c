@@ -4,11 +4,10 @@
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/auth/initial_token.h"
 #include "httpd/backend/auth/refresh.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/pulse.h"
-#include "httpd/backend/daemons/reconnect.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/reads/changes.h"
 #include "httpd/backend/reads/gather.h"
 #include "httpd/backend/reads/parts.h"
@@ -16,12 +15,12 @@
 #include "httpd/backend/reads/views.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/collector.h"
-#include "httpd/backend/status/diversion.h"
 #include "httpd/backend/status/expiring.h"
 #include "httpd/backend/status/figures.h"
 #include "httpd/backend/status/front_health.h"
 #include "httpd/backend/status/liveness.h"
 #include "httpd/backend/status/slow.h"
+#include "httpd/backend/waiting.h"
 #include "httpd/backend/writes/renewals.h"
 #include "httpd/backend/writes/upgrade.h"
 #include "httpd/backend/writes/writes.h"
@@ -76,8 +75,8 @@ static void at_turn_end(void *context)
         return;
     }
     uint32_t conditions = front_conditions(front);
-    diversion_at_turn_end(front, conditions);
-    reconnect_at_turn_end(front, outage_at_turn_end(front, conditions));
+    drain_at_turn_end(front, conditions, access_version(front));
+    waiting_at_turn_end(front);
     availability_tell_forwarding(front);
     initial_token_at_turn_end(front);
     upgrade_at_turn_end(front);
@@ -100,18 +99,12 @@ static void at_turn_end(void *context)
     figures_publish(front);
 }
 
-static void check_streams(struct front *front)
-{
-    if (front->check_streams)
-        front->check_streams(front);
-}
-
 /* Tokens were created or deleted, or storaged has just been connected. */
 static void on_tokens(struct front *front)
 {
     release_if_ready(front);
     parts_check(front, false);
-    check_streams(front);
+    front->check_streams(front);
 }
 
 static void on_upstream_up(struct front *front, enum upstream_peer peer)
@@ -120,6 +113,7 @@ static void on_upstream_up(struct front *front, enum upstream_peer peer)
         availability_watch_on_up(front);
     else
         access_on_up(front->access);
+    drain_decide(front);
     release_if_ready(front);
 }
 
@@ -153,7 +147,7 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->on_tokens = on_tokens;
     front->on_refusal = audit_refusal;
     front->on_barrier = renewals_on_barrier;
-    TAILQ_INIT(&front->disconnected);
+    TAILQ_INIT(&front->waiting);
     TAILQ_INIT(&front->parts);
     front->rpcs = rpcs_new();
     front->views = views_new();
@@ -184,7 +178,7 @@ static void on_drained(void *context)
     struct front *front = context;
     each_server(front, server_expire_requests);
     parts_check(front, true);
-    check_streams(front);
+    front->check_streams(front);
     each_server(front, server_run);
     run_streams(front, HTTPD_DRAIN_STREAMS_US);
     loop_stop(front->loop, EXIT_CODE_OK);
@@ -196,7 +190,8 @@ void front_drain(struct front *front)
     if (front->admin_server.admission.regular_max)
         server_drain(&front->admin_server, NULL, NULL); /* the end does not wait for it */
     server_drain(&front->server, on_drained, front);
-    check_streams(front);
+    drain_decide(front);
+    front->check_streams(front);
 }
 
 void front_close(struct front *front)
@@ -209,7 +204,7 @@ void front_close(struct front *front)
     parts_free(front);
     writes_refuse_unsent(front->writes);
     loop_timer_cancel(front->loop, &front->upgrade.pause);
-    loop_timer_cancel(front->loop, &front->diversion.timer);
+    loop_timer_cancel(front->loop, &front->grace.timer);
     loop_timer_cancel(front->loop, &front->expiring_timer);
 }
 

@@ -14,18 +14,12 @@ struct leader_hint;
 
 enum upstream_peer { UPSTREAM_RAFTD, UPSTREAM_STORAGED, UPSTREAMS_COUNT };
 
-enum upstream_state {
+enum upstream_state : uint8_t {
     UPSTREAM_UP,
     UPSTREAM_EXPECTED, /* it is restarting, on purpose or after a crash */
     UPSTREAM_HUNG,     /* only raftd (pulse.h); calls to storaged wait for their own deadlines */
     UPSTREAM_DOWN,     /* it was stopped, or one of the last two states has lasted */
     UPSTREAM_STATES,
-};
-
-struct diversion_sum {
-    uint64_t ms;      /* with certain conditions, since the node has last healed */
-    uint64_t seen_ms; /* when it last had one */
-    bool is_growing, must_heal;
 };
 
 /* The connection to raftd or storaged. */
@@ -35,11 +29,6 @@ struct upstream {
     struct bus_client *client;
     uint64_t connections;                  /* how often it was connected */
     const struct bus_converter *converter; /* NULL, unless it is of the previous release */
-    /* outage.h; the first two as of the end of the last turn. */
-    enum upstream_state state;
-    bool is_overdue; /* its outages have used up the grace period */
-    struct diversion_sum outages;
-    struct loop_timer timer;
 };
 
 /* Counts refusals, so that a client cannot flood the audit log (audit.h). */
@@ -56,14 +45,47 @@ struct pulse {
     bool is_asked, is_lost;
 };
 
-/* Decides whether clients are sent away (diversion.h). */
-struct diversion {
+struct grace_sum {
+    uint64_t ms;      /* with certain conditions, since the node has last healed */
+    uint64_t seen_ms; /* when it last had one */
+    bool is_growing, must_heal;
+};
+
+/* Which conditions have outlasted the grace period (status/grace.h). */
+struct grace {
     uint8_t kind; /* of the availability; with another one, the sums begin again */
-    struct diversion_sum sums[CLIENTS_LEVELS];
-    enum clients level;   /* of a member: the highest one whose sum has reached the patience */
+    struct grace_sum sums[CLIENTS_LEVELS], outages[UPSTREAMS_COUNT];
+    enum clients level;   /* of a member: the highest one whose sum has reached the grace period */
     struct reason reason; /* for that */
     uint64_t changed_ms;
     struct loop_timer timer;
+};
+
+enum drain_action : uint8_t {
+    DO_SERVE,
+    DO_TRY,   /* serve it, but refuse it instead of reporting that the node is unavailable */
+    DO_HURRY, /* the same, and give up after grace_read_ms */
+    DO_WAIT,
+    DO_REFUSE,
+};
+
+/* How the node treats the clients of the etcd port. */
+enum drain_mode : uint8_t {
+    MODE_SERVING, /* it lacks at most a leader, and keeps its clients */
+    MODE_UNABLE,  /* it lacks more, but refuses nothing in advance, as in the grace period */
+    MODE_READS_DRAINED,
+    MODE_DRAINED,
+    MODES_COUNT,
+};
+
+/* The state of the node, and what follows from it (drain.h). */
+struct drain {
+    enum upstream_state daemons[UPSTREAMS_COUNT];
+    bool works; /* it could serve every request if it had a leader */
+    bool lacks_leader, has_stale_reads;
+    bool is_new; /* it has not served as a member yet, or does not know the tokens */
+    enum drain_action actions[KINDS_COUNT];
+    enum drain_mode mode, proxy_mode;
 };
 
 /* Paces a write that the front end repeats (own_write.h). */
@@ -90,11 +112,10 @@ struct front {
     /* Finds out who the client is, and sets request.token. Returns 0, or the status in `problem`. NULL:
      * clients send a bearer token (access.h). */
     int (*identify)(struct request *request, struct problem *problem);
-    /* Sends what the requests of the turn need, if the modules of this folder do not. May be NULL, like
-     * the next one. */
+    /* Sends what the requests of the turn need, if the modules of this folder do not. May be NULL. */
     void (*at_turn_end)(struct front *front);
     /* Ends the streams of clients that may not read any more, and all if the process ends
-     * (server.is_draining), except those of parts.h. Also called when the availability has changed. */
+     * (server_is_stopping), except those of parts.h. Also called when the availability has changed. */
     void (*check_streams)(struct front *front);
 
     struct server server;
@@ -112,7 +133,10 @@ struct front {
     struct pulse pulse;
     struct collector *collector;
     struct liveness *liveness;
-    struct diversion diversion;
+    struct grace grace;
+    struct drain drain;
+    struct request_list waiting; /* waiting.h */
+    bool has_drain_changed;
     struct loop_timer expiring_timer;       /* status/expiring.h */
     struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
@@ -129,7 +153,6 @@ struct front {
     void (*on_refusal)(const struct request *request, const struct problem *problem);
     void (*on_tokens)(struct front *front); /* called when tokens were created or deleted */
 
-    struct request_list disconnected; /* reconnect.h */
     struct writes *writes;
     struct own_retry upgrade; /* upgrade.h */
     struct reads *reads;
@@ -143,4 +166,31 @@ static inline bool upstream_is_connected(const struct front *front, enum upstrea
 {
     const struct bus_client *client = front->upstreams[peer].client;
     return client && bus_client_is_up(client);
+}
+
+/* Whether this node may answer from its own data. */
+static inline bool availability_allows_local_reads(const struct front *front)
+{
+    return front->availability.state.kind == AVAILABILITY_MEMBER &&
+           !conditions_with(front->availability.conditions, NO_DATA);
+}
+
+/* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */
+static inline bool availability_is_joining(const struct front *front)
+{
+    uint8_t kind = front->availability.state.kind;
+    return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
+}
+
+/* The same, or raftd has not answered since this process started. */
+static inline bool availability_may_be_joining(const struct front *front)
+{
+    return front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front);
+}
+
+/* Whether the node is a voter, or raftd has not answered since this process started. */
+static inline bool availability_may_be_member(const struct front *front)
+{
+    uint8_t kind = front->availability.state.kind;
+    return kind == AVAILABILITY_UNKNOWN || kind == AVAILABILITY_MEMBER;
 }

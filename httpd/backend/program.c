@@ -24,7 +24,7 @@ static const struct program *program;
 /* If the node stops, this is the last copy of the socket. */
 static void drain(struct front *front)
 {
-    if (front->server.is_draining)
+    if (server_is_stopping(&front->server))
         return;
     front_drain(front);
     (void)close(front->server.listen_fd);

@@ -1,7 +1,6 @@
 #include "httpd/etcd/cluster.h"
 
 #include "common/config/config.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/etcd/rpc/identity.h"
 
 #include <stdio.h>

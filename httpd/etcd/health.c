@@ -9,7 +9,7 @@
 static bool is_serving(const struct front *front)
 {
     uint32_t conditions = front_conditions(front);
-    bool is_drained = front->diversion.level >= CLIENTS_DRAINED && !(conditions & IS(no_leader));
+    bool is_drained = front->grace.level >= CLIENTS_DRAINED && !(conditions & IS(no_leader));
     return !is_drained && !conditions_with(conditions, FAILS_GRPC);
 }
 
@@ -67,7 +67,6 @@ void health_serve_watch(struct request *request)
     static const struct duplex_kind kind = {.request = &etcd_health_request_schema,
                                             .response = &etcd_health_response_schema,
                                             .needs_message = true,
-                                            .outlives_faults = true,
                                             .on_message = on_message,
                                             .on_space = on_space};
     duplex_answer(duplex_new(request, &kind, sizeof(struct health_watch)));

@@ -1,8 +1,8 @@
 #include "httpd/etcd/lease.h"
 
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/writes/renewals.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
@@ -359,7 +359,7 @@ static void check_raftd(void *context)
     struct front *front = stream->duplex.front;
     uint64_t since_ms =
         stream->duplex.out.request->waiting_since_ms; /* JSON has waited for a leader */
-    if (outage_action(front, OUTAGE_RENEWAL) == OUTAGE_REFUSE ||
+    if (drain_action(front, KIND_RENEWAL) == DO_REFUSE ||
         (since_ms &&
          loop_now_ms(front->loop) > since_ms + front->write_ms_max + HTTPD_ATTEMPT_MS_MIN))
         duplex_end(&stream->duplex, etcd_error_of_status(PROTO_STATUS_UNAVAILABLE));
@@ -409,7 +409,6 @@ void lease_serve_keep_alive(struct request *request)
 {
     static const struct duplex_kind kind = {.request = &etcd_lease_schema,
                                             .response = &etcd_lease_response_schema,
-                                            .is_forwarded = true,
                                             .on_message = on_keep_alive,
                                             .is_busy = is_busy,
                                             .reads_ahead = reads_ahead,

@@ -3,11 +3,8 @@
 #include "common/cores.h"
 #include "common/entropy.h"
 #include "common/worker.h"
-#include "httpd/backend/auth/access.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/front.h"
-#include "httpd/backend/status/availability_watch.h"
-#include "httpd/backend/status/diversion.h"
-#include "httpd/backend/status/front_health.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/bcrypt.h"
 #include "httpd/etcd/grpc_series.h"
@@ -19,7 +16,6 @@
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/rpc/identity.h"
-#include "httpd/etcd/rpc/leader_wait.h"
 #include "httpd/http/http2.h"
 #include "proto/message.h"
 #include "proto/reads/read.h"
@@ -34,29 +30,11 @@ static void check_streams(struct front *front)
     call_check_waiting(front);
 }
 
-/* A node under repair has served before, and its status is of interest. */
-static bool is_new(const struct front *front)
-{
-    return availability_may_be_joining(front) && !(front->availability.conditions & IS(repairing));
-}
-
-static bool would_etcd_exit(const struct front *front)
-{
-    return (front->diversion.level == CLIENTS_SHUT_OUT &&
-            diversion_has_failed_start(front_conditions(front))) ||
-           front->availability.state.kind == AVAILABILITY_REMOVED;
-}
-
-/* A node that cannot serve yet attracts no clients. Calls may begin to wait after the drain has begun. */
+/* Calls may begin to wait after the drain has begun. */
 static void at_turn_end(struct front *front)
 {
     health_at_turn_end(front);
-    server_set_shy(&front->server, is_new(front) || !access_version(front));
-    front->server.greeting_ms = leader_wait_greeting_ms(front);
-    /* Until raftd has reported the state of the node, the port stays as it was. */
-    if (front->availability.version)
-        server_set_shut(&front->server, would_etcd_exit(front));
-    if (front->server.is_draining || front->server.is_diverting)
+    if (server_is_stopping(&front->server) || drain_reason(front))
         call_check_waiting(front);
 }
 
@@ -99,7 +77,6 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     etcd->writes = etcd_writes_new(front);
     TAILQ_INIT(&etcd->calls);
     TAILQ_INIT(&etcd->streams);
-    TAILQ_INIT(&etcd->without_leader);
     grpc_series_end_lost_calls(&share_own()->figures.metrics);
     start_sender(&front->server, front->loop);
     return front_open(front, listen_fd, admin_fd, error);

@@ -35,7 +35,7 @@ static const char *run(const struct check *check, const struct front *front,
         return "alarm activated: CORRUPT";
     if (first->bit == IS(no_leader))
         return etcd_no_leader.text;
-    return first->bit == IS(diverting) ? front->diversion.reason.text : first->text;
+    return first->bit == IS(diverting) ? front->grace.reason.text : first->text;
 }
 
 /* ---- requests ---- */

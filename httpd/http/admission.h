@@ -5,7 +5,7 @@
  * administration work on a full node. A full reserve drops a connection of the client that has most there.
  *
  * A gRPC channel sends all kinds of RPCs on such a connection. Those for keys are sent away as by
- * server_set_diverting, so that it retries them on other nodes. */
+ * PORT_DRAINED, so that it retries them on other nodes. */
 #pragma once
 
 #include "httpd/http/overrun.h"

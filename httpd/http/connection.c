@@ -359,7 +359,6 @@ static void begin_answer(struct connection *connection)
     bool is_head = request->method == METHOD_HEAD;
     connection->has_chunks = stream && !request->head.is_1_0;
     request->closes = request->closes || (stream && !is_head && !connection->has_chunks) ||
-                      connection->server->is_diverting || connection->server->retire_started_ms ||
                       server_closes_after_answer(connection->server);
     struct reply_options options = {.status = request->answer_status,
                                     .closes = request->closes,

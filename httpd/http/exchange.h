@@ -51,7 +51,7 @@ struct http2 {
     size_t copied_bytes; /* of long bodies, in this turn */
     bool must_send;      /* something was received in this turn */
     bool is_wide;        /* its streams have HTTPD_WIDE_WINDOW_BYTES */
-    bool has_greeted;    /* its SETTINGS are no longer held back (server_set_shy) */
+    bool has_greeted;    /* its SETTINGS are no longer held back (port.h) */
 
     uint64_t left_ms;       /* when the client was told to leave */
     bool has_left;          /* a GOAWAY that names the last request is queued or sent */

@@ -326,10 +326,10 @@ static bool is_over(const struct http2 *http2)
 /* A GOAWAY would have to follow SETTINGS, so a connection that ends before is just closed. */
 static enum http2_outcome stay_silent(const struct http2 *http2)
 {
-    bool is_shut_out =
-        http2->connection->server->shuts_out && !loop_timer_is_set(&http2->greeting_timer);
-    bool must_end = is_shut_out || http2->connection->ends_if_idle || http2->left_ms ||
-                    http2->is_flooded || !nghttp2_session_want_read(http2->session);
+    bool is_shut_out = port_rules[http2->connection->server->port.state].clients == PORT_SHUTS &&
+                       !loop_timer_is_set(&http2->greeting_timer);
+    bool must_end = is_shut_out || http2->connection->ends_if_idle || http2->is_flooded ||
+                    !nghttp2_session_want_read(http2->session);
     return must_end ? HTTP2_END : HTTP2_WAIT;
 }
 
@@ -341,15 +341,22 @@ static bool must_break(const struct http2 *http2)
 
 static bool sends_away(const struct connection *connection)
 {
-    return connection->server->is_diverting || connection->place.is_in_reserve;
+    return port_rules[connection->server->port.state].clients != PORT_KEEPS ||
+           connection->place.is_in_reserve;
+}
+
+static bool withholds_greeting(const struct http2 *http2)
+{
+    const struct connection *connection = http2->connection;
+    return !http2->has_greeted && !nghttp2_session_get_last_proc_stream_id(http2->session) &&
+           (!port_rules[connection->server->port.state].greets ||
+            (loop_timer_is_set(&http2->greeting_timer) && sends_away(connection)));
 }
 
 static enum http2_outcome send_frames(struct http2 *http2)
 {
     struct connection *connection = http2->connection;
-    bool is_shy = connection->server->is_shy || connection->server->shuts_out ||
-                  (loop_timer_is_set(&http2->greeting_timer) && sends_away(connection));
-    if (is_shy && !http2->has_greeted && !nghttp2_session_get_last_proc_stream_id(http2->session))
+    if (withholds_greeting(http2))
         return stay_silent(http2);
     http2->has_greeted = true;
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
@@ -542,7 +549,7 @@ static void begin(struct connection *connection)
         memory_fail(0); /* there is no other reason */
     if (sends_away(connection))
         loop_timer_set(server->loop, &http2->greeting_timer,
-                       MAX(http2_now_ms(http2) + HTTPD_GREETING_DELAY_MS, server->greeting_ms),
+                       MAX(http2_now_ms(http2) + HTTPD_GREETING_DELAY_MS, server->port.greeting_ms),
                        on_greeting_timer, connection);
     if (!loop_timer_is_set(&server->http2_timer))
         loop_timer_set(server->loop, &server->http2_timer, http2_now_ms(http2) + HTTPD_CHECK_MS,
@@ -567,6 +574,10 @@ static void leave(struct connection *connection)
 {
     struct http2 *http2 = connection->http2;
     uint64_t now_ms = http2_now_ms(http2);
+    if (withholds_greeting(http2)) {
+        connection_free(connection);
+        return;
+    }
     if (http2->has_left || (http2->left_ms && now_ms < http2->left_ms + HTTPD_DRAIN_IDLE_MS_MAX))
         return;
     if (http2->left_ms)

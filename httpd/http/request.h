@@ -102,7 +102,7 @@ struct request {
      * meantime is taken to have left, and its request ends without an answer. */
     bool waits_long;
     /* Set by the route before it answers with an error, if it has done nothing. HTTP/2 then sends GOAWAY and
-     * REFUSED_STREAM instead, after which clients retry any request (server_set_diverting). */
+     * REFUSED_STREAM instead, after which clients retry any request (port.h). */
     bool is_sent_away;
     /* The client opens a connection for each request, as nginx does: it wants an HTTP/1.1 connection closed, or has
      * not waited for the SETTINGS of HTTP/2. */

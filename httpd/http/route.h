@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct request;
 
@@ -38,6 +39,18 @@ enum route_access {
     ACCESS_TOKENS,
 };
 
+/* What a request needs of the node, the most demanding kind first. backend/drain.c says what each
+ * kind gets from a degraded node. */
+enum request_kind : uint8_t {
+    KIND_WRITE, /* and any other call for the leader */
+    KIND_RENEWAL,
+    KIND_READ,
+    KIND_STALE_READ,
+    KIND_WATCH,
+    KIND_STATUS, /* what a client may want from this very node */
+    KINDS_COUNT,
+};
+
 /* Checks the headers and the query before the body is read. Returns 0, or the status in
  * `problem`. */
 typedef int route_prepare_fn(struct request *request, struct problem *problem);
@@ -65,6 +78,8 @@ struct route {
     /* Memory that is reserved before `serve` is called (budget.h). 0: the response is small, or the
      * handler reserves it when it knows the size. */
     size_t response_bytes;
+    /* Only on the etcd port, which decides before the handler runs. A message may lower it. */
+    enum request_kind request_kind;
 };
 
 #define ROUTE_ALLOW_BYTES 40u /* "GET, HEAD, PUT, DELETE, POST" and the NUL */

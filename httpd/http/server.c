@@ -111,7 +111,7 @@ static bool is_full(const struct server *server)
 static void accept_if_possible(void *context)
 {
     struct server *server = context;
-    if (!server->source && server->is_released && !server->is_draining && !server->is_shut &&
+    if (!server->source && server->is_released && port_rules[server->port.state].accepts &&
         !is_full(server) && !loop_timer_is_set(&server->pause_timer))
         (void)loop_watch(server->loop, server->listen_fd, EPOLLIN | EPOLLET, on_connection, server,
                          &server->source);
@@ -205,41 +205,27 @@ void server_release(struct server *server)
     accept_if_possible(server);
 }
 
-static void each_http2(struct server *server, void (*fn)(struct connection *connection))
+/* accept_one makes the socket listen again. */
+void server_set_port(struct server *server, struct port port)
 {
+    enum port_state before = server->port.state;
+    enum port_clients clients = port_rules[port.state].clients;
+    assert(before != PORT_STOPPING);
+    server->port = port;
+    if (port.state == before)
+        return;
+    bool dismisses = clients != PORT_KEEPS && clients != port_rules[before].clients;
     struct connection *connection;
     TAILQ_FOREACH(connection, &server->connections, link)
     {
         if (connection->http2)
-            fn(connection);
+            (dismisses ? server->http2->dismiss : connection_wake)(connection);
     }
-    loop_again(server->loop);
-}
-
-void server_set_shy(struct server *server, bool is_shy)
-{
-    if (server->is_shy != is_shy)
-        each_http2(server, connection_wake);
-    server->is_shy = is_shy;
-}
-
-void server_set_diverting(struct server *server, bool is_diverting, bool shuts_out)
-{
-    if ((server->is_diverting != is_diverting || server->shuts_out != shuts_out) && server->http2)
-        each_http2(server, is_diverting ? server->http2->dismiss : connection_wake);
-    server->is_diverting = is_diverting;
-    server->shuts_out = shuts_out;
-}
-
-/* accept_one makes the socket listen again. */
-void server_set_shut(struct server *server, bool is_shut)
-{
-    if (is_shut && !server->is_shut && !server->is_draining) {
+    if (!port_rules[port.state].accepts)
         stop_accepting(server);
+    if (port.state == PORT_CLOSED)
         listen_shut(server->listen_fd);
-    }
-    server->is_shut = is_shut;
-    accept_if_possible(server);
+    loop_again(server->loop); /* for the woken connections, and to accept new ones */
 }
 
 /* ---- turns ---- */
@@ -291,8 +277,11 @@ bool server_closes_after_answer(struct server *server)
         server->next_balance_ms = now_ms + HTTPD_BALANCE_MS;
         server->surplus = share_surplus();
     }
-    if (server->is_draining || !server->surplus)
-        return server->is_draining;
+    if (server_is_stopping(server) || port_rules[server->port.state].clients != PORT_KEEPS ||
+        server->retire_started_ms)
+        return true;
+    if (!server->surplus)
+        return false;
     server->surplus--;
     return true;
 }
@@ -384,14 +373,13 @@ static void on_drain_timer(void *context)
 
 void server_drain(struct server *server, loop_fn *on_drained, void *context)
 {
-    if (server->is_draining)
+    if (server_is_stopping(server))
         return;
-    server->is_draining = true;
     server->on_drained = on_drained;
     server->on_drained_context = context;
     server->drain_started_ms = loop_now_ms(server->loop);
-    stop_accepting(server);
-    on_drain_timer(server);
+    on_drain_timer(server); /* first, because a withheld greeting must not be sent now */
+    server_set_port(server, (struct port){PORT_STOPPING});
 }
 
 /* ---- begin and end ---- */
@@ -425,7 +413,7 @@ int server_open(struct server *server, int listen_fd, struct error *error)
     TAILQ_INIT(&admission->reserve);
     int listens = 1;
     (void)getsockopt(listen_fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &(socklen_t){sizeof(listens)});
-    server->is_shut = !listens;
+    server->port.state = listens ? PORT_OPEN : PORT_CLOSED;
     server->listen_fd = listen_fd;
     tcp_set_options(listen_fd);
     /* Another process that uses the socket may accept a connection first. */

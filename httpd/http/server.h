@@ -1,7 +1,5 @@
 /* The HTTP server of one listening socket: accepts connections, and has what all their requests share.
  *
- *   SERVING --server_drain--> DRAINING --no connection left, or timeout--> `on_drained`
- *
  * In each turn of the event loop, connections read requests as they arrive. Their answers are sent
  * at the end of the turn, by server_run and server_run_streams. */
 #pragma once
@@ -14,6 +12,7 @@
 #include "httpd/http/busy_request.h"
 #include "httpd/http/channel.h"
 #include "httpd/http/metrics.h"
+#include "httpd/http/port.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
 #include "httpd/http/stream.h"
@@ -50,7 +49,7 @@ struct http2_functions {
     void (*end)(struct connection *connection);
 
     /* Tells the client to use another connection. Those requests that have arrived are answered. Must
-     * be repeated until the connection has ended. */
+     * be repeated until the connection has ended. Frees a connection whose greeting is withheld. */
     void (*leave)(struct connection *connection);
     /* Sends GOAWAY now, unless the connection's SETTINGS are still held back. */
     void (*dismiss)(struct connection *connection);
@@ -96,11 +95,7 @@ struct server {
     struct share_part *share; /* has its metrics; NULL for the server of administrators */
     size_t bodies_bytes;      /* of all requests */
     unsigned streamed_count;  /* requests that a handler has, with a body of unannounced length */
-    bool is_draining;         /* every connection is closed after its current request */
-    bool is_shy;              /* see server_set_shy */
-    bool is_diverting, shuts_out; /* see server_set_diverting */
-    uint64_t greeting_ms;         /* see server_set_diverting */
-    bool is_shut;                 /* see server_set_shut */
+    struct port port;
 
     /* For this folder. */
     struct connection_list connections, ready; /* `ready`: server_run continues with them */
@@ -136,21 +131,7 @@ struct server {
  * line. */
 int server_open(struct server *server, int listen_fd, struct error *error);
 void server_release(struct server *server);
-/* While a server is shy, it sends nothing on a new HTTP/2 connection before the first request. A gRPC
- * channel waits for the server's SETTINGS, so it sends its RPCs to other nodes, and is ready as soon as
- * this ends. Other clients, such as probes, send their request at once and get a response. */
-void server_set_shy(struct server *server, bool is_shy);
-/* Sends clients to other nodes. HTTP/1.1 connections are closed after each response. Those of HTTP/2 get
- * GOAWAY, and the server is shy towards new ones, but only for HTTPD_GREETING_DELAY_MS, or until `greeting_ms`: a client may have
- * no other endpoint, and want the status. One that has others comes back too, until a request of it is
- * sent away (request.is_sent_away). gRPC retries that on another connection, as this one is shy again.
- * But it does not retry large requests, and some clients never leave an endpoint that accepts connections. So with
- * `shuts_out`, a connection that has waited for SETTINGS is closed instead. */
-void server_set_diverting(struct server *server, bool is_diverting, bool shuts_out);
-/* Refuses new connections, because a load balancer that checks only TCP would go on choosing this node. The
- * processes of a node share the socket, so it listens as long as one of them is not shut. A new process begins in
- * the state of the socket. */
-void server_set_shut(struct server *server, bool is_shut);
+void server_set_port(struct server *server, struct port port);
 /* Closes all connections. */
 void server_close(struct server *server);
 
@@ -186,3 +167,8 @@ bool server_retire(struct server *server);
 void server_drain(struct server *server, loop_fn *on_drained, void *context);
 /* Answers all requests that wait, as if their time were over. */
 void server_expire_requests(struct server *server);
+
+static inline bool server_is_stopping(const struct server *server)
+{
+    return server->port.state == PORT_STOPPING;
+}

@@ -1,9 +1,9 @@
 #include "httpd/backend/auth/access.h"
 
 #include "common/buffer.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
@@ -179,9 +179,9 @@ bool access_awaits_token(const struct front *front)
 
 bool access_is_expected(const struct front *front)
 {
-    enum outage_action action = outage_action(front, OUTAGE_LOCAL_READ);
-    return action == OUTAGE_WAIT ||
-           (action == OUTAGE_PROCEED && !front->access->version && !front->access->is_outdated);
+    enum drain_action action = drain_action(front, KIND_STALE_READ);
+    return action == DO_WAIT ||
+           (action == DO_SERVE && !front->access->version && !front->access->is_outdated);
 }
 
 uint64_t access_version(const struct front *front)
@@ -512,10 +512,9 @@ int access_check_origin(const struct request *request, struct problem *problem)
 static int ask_for_token(const struct request *request, struct problem *problem)
 {
     const struct front *front = request->front;
-    bool has_outage = (front->availability.conditions & IS(no_leader)) ||
-                      !availability_may_be_member(front) ||
-                      outage_action(front, OUTAGE_READ) != OUTAGE_PROCEED ||
-                      request->knowledge == KNOWLEDGE_UNOBTAINABLE;
+    bool has_outage =
+        (front->availability.conditions & IS(no_leader)) || !availability_may_be_member(front) ||
+        drain_action(front, KIND_READ) != DO_SERVE || request->knowledge == KNOWLEDGE_UNOBTAINABLE;
     bool is_certain = front->config->initial_token_file[0] ||
                       (has_outage && request->route->access == ACCESS_TOKEN);
     problem_set(problem, HTTP_UNAUTHORIZED,

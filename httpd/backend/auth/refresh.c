@@ -1,10 +1,10 @@
 #include "httpd/backend/auth/refresh.h"
 
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/reads/reads.h"
-#include "httpd/backend/status/diversion.h"
+#include "httpd/backend/status/grace.h"
 #include "proto/message.h"
 
 #include <assert.h>
@@ -23,7 +23,7 @@ static void end_round(struct refresh *refresh, enum request_knowledge knowledge)
 {
     assert(refresh->is_in_round);
     refresh->is_in_round = false;
-    if (knowledge != KNOWLEDGE_CURRENT && outage_action(refresh->front, OUTAGE_READ) == OUTAGE_WAIT)
+    if (knowledge != KNOWLEDGE_CURRENT && drain_action(refresh->front, KIND_READ) == DO_WAIT)
         while (!TAILQ_EMPTY(&refresh->confirming))
             request_move(TAILQ_FIRST(&refresh->confirming), &refresh->waiting);
     while (!TAILQ_EMPTY(&refresh->confirming))
@@ -65,7 +65,7 @@ void refresh_at_turn_end(struct refresh *refresh)
     struct front *front = refresh->front;
     front->is_refreshing = refresh->is_in_round || !TAILQ_EMPTY(&refresh->waiting);
     if (!front->is_refreshing || refresh->is_in_round ||
-        outage_action(front, OUTAGE_READ) == OUTAGE_WAIT ||
+        drain_action(front, KIND_READ) == DO_WAIT ||
         (!access_version(front) && access_is_expected(front)))
         return;
     if (loop_now_ms(front->loop) < refresh->next_round_ms) {
@@ -88,13 +88,13 @@ static void on_timeout(struct request *request)
 bool refresh_hold(struct request *request)
 {
     struct front *front = request->front;
-    if (request->knowledge != KNOWLEDGE_LOCAL || outage_action(front, OUTAGE_READ) == OUTAGE_REFUSE)
+    if (request->knowledge != KNOWLEDGE_LOCAL || drain_action(front, KIND_READ) == DO_REFUSE)
         return false;
     front->is_refreshing = true;
     request_stop_waiting(request);
     request_move(request, &front->refresh->waiting);
     uint64_t wait_ms = request_time_left_ms(request, front->read_ms_max);
-    request_set_timeout(request, diversion_wait_ms(front, wait_ms), on_timeout);
+    request_set_timeout(request, grace_read_ms(front, wait_ms), on_timeout);
     loop_again(front->loop);
     return true;
 }

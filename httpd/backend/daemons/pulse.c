@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "common/bus/bus.h"
 #include "common/logger.h"
+#include "httpd/backend/drain.h"
 #include "proto/message.h"
 #include "proto/status/availability.h"
 
@@ -28,6 +29,7 @@ static void on_answer(void *context, enum bus_end end, uint16_t type, struct wir
     if (bus_is_disconnect(end))
         return;
     pulse->is_lost = end == BUS_TIMED_OUT;
+    drain_decide(front);
     if (pulse->is_lost && !was_lost)
         logger_warning("raftd_not_responding",
                        "reason=\"raftd does not answer; its disk may be hanging\"");

@@ -1,7 +1,7 @@
 /* Notices that raftd hangs. Its event loop stops while its disk does, because a new term or a vote
  * must be stored before anything else, and every request would then wait for its whole deadline. So
  * while calls to raftd are in flight, httpd also sends a call that raftd answers immediately, every
- * PULSE_MS. If there is no answer, raftd counts as hung until it answers again (outage.h). */
+ * PULSE_MS. If there is no answer, raftd counts as hung until it answers again (drain.h). */
 #pragma once
 
 #include "httpd/backend/front_state.h"

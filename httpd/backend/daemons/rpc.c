@@ -4,9 +4,9 @@
 #include "common/clock.h"
 #include "common/cores.h"
 #include "common/logger.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/pulse.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/share.h"
 #include "proto/convert/convert.h"
@@ -199,7 +199,7 @@ static bool needs_pulse(const struct rpc_row *row)
 
 static bool is_up(const struct front *front, const struct rpc_row *row)
 {
-    if (row->needs_store && outage_action(front, OUTAGE_WRITE) == OUTAGE_REFUSE)
+    if (row->needs_store && drain_action(front, KIND_WRITE) == DO_REFUSE)
         return false;
     return needs_pulse(row) ? upstream_is_up(front, row->peer)
                             : upstream_is_connected(front, row->peer);
@@ -208,8 +208,7 @@ static bool is_up(const struct front *front, const struct rpc_row *row)
 static bool is_held(const struct front *front, const struct rpc_row *row)
 {
     return row->peer == UPSTREAM_RAFTD && !row->is_status &&
-           outage_action(front, row->call == PROTO_RENEW ? OUTAGE_RENEWAL : OUTAGE_WRITE) ==
-               OUTAGE_WAIT;
+           drain_action(front, row->call == PROTO_RENEW ? KIND_RENEWAL : KIND_WRITE) == DO_WAIT;
 }
 
 /* The next AVAILABILITY lets a raftd that is stopping exit, so all other replies must have arrived. */
@@ -217,7 +216,7 @@ static bool delays_exit(const struct front *front, const struct rpc_row *row)
 {
     return row->call == PROTO_AVAILABILITY && front->pulse.calls_in_flight &&
            (front->availability.conditions & IS(raftd_stopped)) &&
-           outage_state(front, UPSTREAM_RAFTD) == UPSTREAM_EXPECTED;
+           front->drain.daemons[UPSTREAM_RAFTD] == UPSTREAM_EXPECTED;
 }
 
 static void on_timer(void *context)
@@ -278,6 +277,7 @@ static void on_returned(struct rpc *rpc, struct wire_reader *body)
 {
     struct peer_forward call;
     rpc->front->availability.conditions |= IS(raftd_stopped);
+    drain_decide(rpc->front);
     if (!rpc->options.on_end || peer_forward_decode(body, &call) ||
         !is_held(rpc->front, rpc->row)) {
         end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
@@ -304,6 +304,8 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     struct buffer space = {0};
     if (converter && bus_end == BUS_REPLIED)
         type = converter->received(type, body, &space);
+    if (bus_is_disconnect(bus_end))
+        drain_decide(front); /* the bus ends its calls before it reports the disconnection */
     assert(!rpc->is_waiting && queue_of(front, row)->in_flight > 0);
     assert(!needs_pulse(row) || front->pulse.calls_in_flight > 0);
     queue_of(front, row)->in_flight--;

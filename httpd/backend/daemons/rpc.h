@@ -6,7 +6,7 @@
  * long the reply may take, and whether it changes something. Each call ends exactly once, so the caller
  * needs no code for a lost connection or a full queue.
  *
- * While a daemon is awaited (outage.h), calls for the leader wait here. So do those that the old
+ * While a daemon is awaited (drain.h), calls for the leader wait here. So do those that the old
  * raftd hands back, and those that it has lost or refused if they are idempotent.
  *
  * The caller of a long poll calls again however it has ended, as long as the daemon is connected. After a

@@ -3,6 +3,7 @@
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
+#include "httpd/backend/drain.h"
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
@@ -79,7 +80,8 @@ static void on_up(void *context)
 static void on_down(void *context)
 {
     struct upstream *upstream = context;
-    if (!upstream->front->server.is_draining) /* at the end, this is expected */
+    drain_decide(upstream->front);
+    if (!server_is_stopping(&upstream->front->server)) /* at the end, this is expected */
         logger_warning("peer_disconnected", "peer=%s", upstream_name(upstream->peer));
 }
 
@@ -149,6 +151,7 @@ int upstreams_open(struct front *front, struct error *error)
         code = bus_client_new(&upstream->client, &options, error);
     }
     buffer_free(&hello);
+    drain_decide(front);
     return code;
 }
 
@@ -156,8 +159,7 @@ void upstreams_close(struct front *front)
 {
     for (unsigned peer = 0; peer < UPSTREAMS_COUNT; peer++) {
         struct bus_client *client = front->upstreams[peer].client;
-        front->upstreams[peer].client = NULL; /* so the calls that end now do not wait (outage.h) */
+        front->upstreams[peer].client = NULL; /* so the calls that end now do not wait (grace.h) */
         bus_client_retire(client);
-        loop_timer_cancel(front->loop, &front->upstreams[peer].timer);
     }
 }

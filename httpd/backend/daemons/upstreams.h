@@ -1,4 +1,4 @@
-/* The connections to raftd and storaged. rpc.h sends messages over them, and outage.h decides whether a
+/* The connections to raftd and storaged. rpc.h sends messages over them, and drain.h decides whether a
  * request waits for one. */
 #pragma once
 

@@ -3,6 +3,7 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/http/server.h"
 #include "proto/message.h"
 #include "proto/status/availability.h"
@@ -26,7 +27,8 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     (void)status;
     if (body && availability_ok_decode(body, &front->availability))
         upstream_on_damaged(front, UPSTREAM_RAFTD, PROTO_AVAILABILITY_OK);
-    if (body && front->check_streams)
+    drain_decide(front);
+    if (body)
         front->check_streams(front);
     if (upstream_is_connected(front, UPSTREAM_RAFTD))
         tell(front, front->availability.version, on_reply, &front->availability_rpc);
@@ -83,29 +85,6 @@ void availability_watch_on_up(struct front *front)
     front->availability.version = 0;
     front->availability.conditions &= ~IS(raftd_stopped);
     tell(front, 0, on_reply, &front->availability_rpc);
-}
-
-bool availability_allows_local_reads(const struct front *front)
-{
-    return front->availability.state.kind == AVAILABILITY_MEMBER &&
-           !conditions_with(front->availability.conditions, NO_DATA);
-}
-
-bool availability_is_joining(const struct front *front)
-{
-    uint8_t kind = front->availability.state.kind;
-    return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
-}
-
-bool availability_may_be_joining(const struct front *front)
-{
-    return front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front);
-}
-
-bool availability_may_be_member(const struct front *front)
-{
-    uint8_t kind = front->availability.state.kind;
-    return kind == AVAILABILITY_UNKNOWN || kind == AVAILABILITY_MEMBER;
 }
 
 bool availability_needs_upgrade(const struct front *front)

@@ -13,14 +13,6 @@ void availability_watch_on_up(struct front *front);
 void availability_tell_forwarding(struct front *front);
 /* Whether this request is a reason for that. Others are forwarded only if they reach raftd meanwhile. */
 bool availability_forwards_for(const struct request *request);
-/* Whether this node may answer from its own data. */
-bool availability_allows_local_reads(const struct front *front);
-/* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */
-bool availability_is_joining(const struct front *front);
-/* The same, or raftd has not answered since this process started. */
-bool availability_may_be_joining(const struct front *front);
-/* Whether the node is a voter, or raftd has not answered since this process started. */
-bool availability_may_be_member(const struct front *front);
 /* Whether the node's cluster does not require MESSAGES_VERSION_MIN yet (upgrade.h). */
 bool availability_needs_upgrade(const struct front *front);
 /* Whether the leader is to be asked for it, for which raftd must forward requests. */

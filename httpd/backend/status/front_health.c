@@ -23,8 +23,8 @@ uint32_t front_conditions(const struct front *front)
            condition_if(!upstream_is_connected(front, UPSTREAM_STORAGED), IS(storaged_down)) |
            condition_if(front->availability.state.kind != AVAILABILITY_MEMBER, IS(not_member)) |
            condition_if(front->node_state.is_behind, IS(catching_up)) |
-           condition_if(front->server.is_draining, IS(shutting_down)) |
-           condition_if(front->diversion.level != CLIENTS_STAY, IS(diverting)) |
+           condition_if(server_is_stopping(&front->server), IS(shutting_down)) |
+           condition_if(front->grace.level != CLIENTS_STAY, IS(diverting)) |
            condition_if(access_awaits_token(front), IS(awaits_token)) |
            condition_if(access_is_outdated(front), IS(credentials_outdated));
 }
@@ -67,7 +67,7 @@ uint32_t front_conditions_to_report(const struct front *front, const struct node
     const char *crash_loop = conditions_first(IS(front_end_fails))->code;
     return front_conditions(front) | condition_if(node->raftd_up, of_raftd(node)) |
            condition_if(node->storaged_up, of_storaged(node)) |
-           condition_if(front->diversion.level != CLIENTS_STAY &&
-                            !strcmp(front->diversion.reason.code, crash_loop),
+           condition_if(front->grace.level != CLIENTS_STAY &&
+                            !strcmp(front->grace.reason.code, crash_loop),
                         IS(front_end_fails));
 }

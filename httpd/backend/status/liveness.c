@@ -1,9 +1,9 @@
 #include "httpd/backend/status/liveness.h"
 
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/collector.h"
-#include "httpd/backend/status/diversion.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -61,12 +61,6 @@ static void on_status(void *context, const struct node_status *status)
         liveness->committed = status->raft.commit_index;
 }
 
-static void check_streams(struct front *front)
-{
-    if (front->check_streams)
-        front->check_streams(front);
-}
-
 static void probe(void *context)
 {
     struct liveness *liveness = context;
@@ -74,7 +68,7 @@ static void probe(void *context)
         collector_ask(liveness->front, COLLECT_BOTH, on_status, liveness);
     liveness->is_probing = true;
     if (liveness->faults)
-        check_streams(liveness->front);
+        liveness->front->check_streams(liveness->front);
 }
 
 /* ---- faults ---- */
@@ -117,9 +111,9 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,
         [LIVENESS_DIVERTED] =
-            diversion_ends_watches(front, conditions) && state->kind != AVAILABILITY_REMOVED,
+            drain_ends_watches(front, conditions) && state->kind != AVAILABILITY_REMOVED,
         [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED &&
-                               front->upstreams[UPSTREAM_RAFTD].state != UPSTREAM_EXPECTED,
+                               front->drain.daemons[UPSTREAM_RAFTD] != UPSTREAM_EXPECTED,
     };
     unsigned before = liveness->faults;
     liveness->faults = 0;
@@ -127,7 +121,7 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
         if (counts(liveness, fault, is_present[fault]))
             liveness->faults |= 1u << fault;
     if (liveness->faults & ~before)
-        check_streams(front);
+        front->check_streams(front);
     if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck ||
          (conditions & MISSES_COMMITS)) &&
         !loop_timer_is_set(&liveness->probe_timer))
@@ -140,10 +134,16 @@ bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
     return liveness->faults & (1u << fault);
 }
 
-/* The node may have become a member again in this turn. */
-static const char *diversion_text(const struct front *front)
+bool liveness_reports_no_leader(const struct request *request)
 {
-    const struct reason *reason = diversion_reason(front);
+    return drain_reports_partition(request) ||
+           (request->head.has_leader && liveness_has(request->front->liveness, LIVENESS_NO_LEADER));
+}
+
+/* The node may have become a member again in this turn. */
+static const char *drain_text(const struct front *front)
+{
+    const struct reason *reason = drain_reason(front);
     return reason ? reason->text : NULL;
 }
 
@@ -151,8 +151,7 @@ const char *liveness_reason(const struct liveness *liveness)
 {
     for (unsigned fault = 0; fault < LIVENESS_FAULTS_COUNT; fault++)
         if (liveness_has(liveness, fault))
-            return fault == LIVENESS_DIVERTED ? diversion_text(liveness->front)
-                                              : rows[fault].reason;
+            return fault == LIVENESS_DIVERTED ? drain_text(liveness->front) : rows[fault].reason;
     return NULL;
 }
 

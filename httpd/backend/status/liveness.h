@@ -19,7 +19,7 @@ enum liveness_fault {
     LIVENESS_NO_RAFTD,
     LIVENESS_NOT_APPLYING,
     LIVENESS_CUT_OFF,
-    LIVENESS_DIVERTED,  /* diversion.h; it counts sooner than the others, if a better node exists */
+    LIVENESS_DIVERTED,  /* drain.h; it counts sooner than the others, if a better node exists */
     LIVENESS_NO_LEADER, /* for clients that require one; as in etcd, but not while raftd restarts */
     LIVENESS_FAULTS_COUNT,
 };
@@ -31,6 +31,8 @@ void liveness_add_stream(struct liveness *liveness);
 void liveness_remove_stream(struct liveness *liveness);
 
 bool liveness_has(const struct liveness *liveness, enum liveness_fault fault);
+/* Whether the client has the metadata `hasleader`, and the node has had no leader for some time. */
+bool liveness_reports_no_leader(const struct request *request);
 /* Why the node does not learn of changes, in one line. NULL: it does. */
 const char *liveness_reason(const struct liveness *liveness);
 /* The newest and the oldest revision of storaged at the last probe. */

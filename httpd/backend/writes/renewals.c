@@ -1,7 +1,7 @@
 #include "httpd/backend/writes/renewals.h"
 
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/drain.h"
 #include "proto/message.h"
 
 #include <assert.h>
@@ -83,7 +83,7 @@ static void end(struct renewal *renewal, const struct renewed_record *result)
 
 void renewal_expire(struct renewal *renewal)
 {
-    bool is_held = outage_action(renewal->renewals->front, OUTAGE_RENEWAL) == OUTAGE_WAIT;
+    bool is_held = drain_action(renewal->renewals->front, KIND_RENEWAL) == DO_WAIT;
     uint16_t unsent =
         is_held || renewal->was_refused ? PROTO_STATUS_UNAVAILABLE : PROTO_STATUS_BUSY;
     end(renewal,
@@ -116,8 +116,8 @@ static bool is_repeated(const struct renewal *renewal, unsigned status)
     const struct front *front = renewal->renewals->front;
     if (status != PROTO_STATUS_UNAVAILABLE && status != PROTO_STATUS_UNKNOWN)
         return false;
-    enum outage_action action = outage_action(front, OUTAGE_RENEWAL);
-    return action == OUTAGE_WAIT || (renewal->options.is_repeated && action == OUTAGE_PROCEED);
+    enum drain_action action = drain_action(front, KIND_RENEWAL);
+    return action == DO_WAIT || (renewal->options.is_repeated && action == DO_SERVE);
 }
 
 /* The renewal is in no list. */
@@ -208,8 +208,7 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
 static bool may_send(const struct front *front, const struct queue *queue)
 {
     return queue->calls < queue->calls_max &&
-           (rpc_is_possible(front, PROTO_RENEW) ||
-            outage_action(front, OUTAGE_RENEWAL) == OUTAGE_REFUSE);
+           (rpc_is_possible(front, PROTO_RENEW) || drain_action(front, KIND_RENEWAL) == DO_REFUSE);
 }
 
 static void send_waiting(struct renewals *renewals, struct queue *queue)

@@ -6,9 +6,9 @@
 #include "common/log_queue.h"
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/reads/gather.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/slow.h"
@@ -167,10 +167,11 @@ static void write_answer(struct request *request, const struct result_record *re
 
 static void on_timeout(struct request *request)
 {
-    bool is_held = request->list == &request->front->writes->held || request->server->is_draining ||
+    bool is_held = request->list == &request->front->writes->held ||
+                   server_is_stopping(request->server) ||
                    (request->front->availability.conditions & IS(no_leader)) ||
-                   outage_action(request->front, OUTAGE_WRITE) == OUTAGE_WAIT;
-    if (request->slot && request->connection && !request->server->is_draining)
+                   drain_action(request->front, KIND_WRITE) == DO_WAIT;
+    if (request->slot && request->connection && !server_is_stopping(request->server))
         request_overrun(request, OVERRUN_WRITE_TIME);
     fail(request,
          request->slot ? PROTO_STATUS_UNKNOWN
@@ -496,7 +497,7 @@ void writes_add(struct writes *writes, struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    if (outage_action(writes->front, OUTAGE_WRITE) == OUTAGE_REFUSE) {
+    if (drain_action(writes->front, KIND_WRITE) == DO_REFUSE) {
         fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
@@ -520,7 +521,7 @@ void writes_at_turn_end(struct writes *writes)
         enqueue(writes, TAILQ_FIRST(&writes->held));
     if (!writes_are_pending(writes))
         return;
-    if (outage_action(writes->front, OUTAGE_WRITE) == OUTAGE_REFUSE)
+    if (drain_action(writes->front, KIND_WRITE) == DO_REFUSE)
         writes_refuse_unsent(writes);
     for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
         if (can_send(writes, kind))

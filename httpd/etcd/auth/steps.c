@@ -87,7 +87,7 @@ static void encode(const struct request *request, struct buffer *into)
 static void continue_when_known(struct request *request)
 {
     struct auth_call *auth = request->data;
-    if (share_know_tokens_after(auth->index) || request->server->is_draining ||
+    if (share_know_tokens_after(auth->index) || server_is_stopping(request->server) ||
         loop_now_ms(request->server->loop) >= auth->until_ms)
         auth->next(auth);
     else

@@ -4,15 +4,15 @@
 #include "common/text.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
-#include "httpd/backend/daemons/reconnect.h"
-#include "httpd/backend/status/diversion.h"
+#include "httpd/backend/drain.h"
+#include "httpd/backend/status/grace.h"
+#include "httpd/backend/status/liveness.h"
+#include "httpd/backend/waiting.h"
 #include "httpd/etcd/codec/protobuf.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/etcd/rpc/identity.h"
-#include "httpd/etcd/rpc/leader_wait.h"
-#include "httpd/etcd/rpc/send_away.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -22,6 +22,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* The paths of gRPC begin with the name of a service, for example "/etcdserverpb.KV/Range", and those of
  * JSON with a version, for example "/v3/kv/range". A request that was refused before it had a
@@ -105,14 +106,17 @@ void etcd_answer_error(struct request *request, const struct etcd_error *error)
     answer_error(request, etcd_code_to_http(error->code), error);
 }
 
-/* Some JSON clients stay with a node that responds, whatever it says, but try the next one if the connection
- * ends. A proxy then avoids the node for a while, so this is wrong if the others are no better. */
-static bool must_drop(const struct request *request, unsigned status)
+/* JSON clients cannot retry transparently, so they get what the node can give. */
+static enum drain_action action_for(const struct call *call)
 {
-    return call_encoding(request) == ENCODING_JSON && status != PROTO_STATUS_UNKNOWN &&
-           !leader_wait_reports_partition(request) &&
-           (leader_wait_is_useless(request) ||
-            (request->server->is_diverting && !leader_wait_keeps(request)));
+    return call && call->message && call->encoding == ENCODING_PROTOBUF
+               ? drain_grpc_action(call->request, call->kind)
+               : DO_SERVE;
+}
+
+static bool is_read(const struct call *call)
+{
+    return call->kind == KIND_READ || call->kind == KIND_STALE_READ;
 }
 
 /* UNAVAILABLE means that nothing was done, so the request may wait for a daemon or a leader. */
@@ -131,22 +135,24 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
         etcd_answer_error(request, &etcd_not_capable);
         return;
     }
-    if (error == &etcd_no_leader && request->server->is_draining)
+    if (error == &etcd_no_leader && server_is_stopping(request->server))
         error = &etcd_stopped;
     if (status == PROTO_STATUS_NO_SPACE)
         share_own()->figures.full_refusals++;
-    if (status == PROTO_STATUS_UNAVAILABLE && reconnect_try_await(request))
+    if (status == PROTO_STATUS_UNAVAILABLE && waiting_for_daemon(request))
         return;
-    if ((status == PROTO_STATUS_UNAVAILABLE && send_away_if_undone(request->data)) ||
-        (error->code == ETCD_UNAVAILABLE && send_away_if_failed(request->data)))
+    if (error->code == ETCD_UNAVAILABLE && action_for(request->data) != DO_SERVE &&
+        (status == PROTO_STATUS_UNAVAILABLE || is_read(request->data))) /* a retry is safe */
         request->is_sent_away = true;
-    else if (error == &etcd_no_leader && leader_wait_try(request, hint))
+    else if (error == &etcd_no_leader && waiting_for_leader(request, hint))
         return;
     request_overrun(request, error->limit);
     request->grpc_code = error->code;
     if (error->code == ETCD_UNAVAILABLE && request->write && request->write->kind)
         share_own()->figures.failed_writes++;
-    if (error->code != ETCD_UNAVAILABLE || !must_drop(request, status) || !request_drop(request))
+    bool closes = error->code == ETCD_UNAVAILABLE && status != PROTO_STATUS_UNKNOWN &&
+                  call_encoding(request) == ENCODING_JSON && drain_closes_json(request);
+    if (!closes || !request_drop(request))
         etcd_answer_error(request, error);
 }
 
@@ -235,13 +241,18 @@ static bool set_deadline(struct call *call)
     return !error;
 }
 
+static bool must_hurry(const struct call *call)
+{
+    return is_read(call) && action_for(call) >= DO_HURRY;
+}
+
 /* The later reads of the connection end, too, so that its GOAWAY can exclude them all. */
 static void on_late(void *context)
 {
     struct call *late = context;
     for (struct call *call = is_open(late) ? late : NULL; call; call = TAILQ_NEXT(call, link))
         if (call->request->connection == late->request->connection && is_open(call) &&
-            send_away_soon(call))
+            must_hurry(call))
             call_give_up(call, PROTO_STATUS_TIMEOUT);
 }
 
@@ -256,11 +267,34 @@ static const struct etcd_error *find_message(const struct call *call, struct byt
     return !error && (!ret_message->bytes || rest.length) ? &etcd_not_one_message : error;
 }
 
+static enum request_kind kind_of_range(const struct etcd_range_request *range)
+{
+    return !range ? KIND_WRITE : range->serializable ? KIND_STALE_READ : KIND_READ;
+}
+
+/* A transaction needs as much as its most demanding operation. One that only compares is a linearizable read. */
+static enum request_kind kind_of(const struct call *call, const struct schema *schema)
+{
+    const struct etcd_txn_request *txn = call->message;
+    if (schema == &etcd_range_request_schema)
+        return kind_of_range(call->message);
+    if (schema != &etcd_txn_request_schema)
+        return call->request->route->request_kind;
+    enum request_kind kind = txn->success_count + txn->failure_count ? KIND_STALE_READ : KIND_READ;
+    for (size_t i = 0; i < txn->success_count; i++)
+        kind = MIN(kind, kind_of_range(txn->success[i].request_range));
+    for (size_t i = 0; i < txn->failure_count; i++)
+        kind = MIN(kind, kind_of_range(txn->failure[i].request_range));
+    return kind;
+}
+
 /* NULL, or why this node does not serve the call now. */
 static const struct etcd_error *check_node(const struct call *call)
 {
-    const struct etcd_error *refusal = send_away_check(call->request, call->message);
-    return !refusal && leader_wait_is_declined(call->request) ? &etcd_no_leader : refusal;
+    call->request->is_sent_away = action_for(call) == DO_REFUSE;
+    if (call->request->is_sent_away)
+        return &etcd_stopped;
+    return liveness_reports_no_leader(call->request) ? &etcd_no_leader : nullptr;
 }
 
 /* Returns false if the call was refused. */
@@ -279,17 +313,19 @@ static bool read_message(struct call *call, const struct schema *schema)
     call->message = message;
     int code = message_decode(schema, call->encoding, (uint8_t *)(uintptr_t)text.bytes, text.length,
                               &call->arena, message, &error);
-    if (code)
-        refusal = code == -EMSGSIZE ? &etcd_too_large : &invalid;
-    else
-        refusal = check_node(call);
+    if (code) {
+        call_fail(call, code == -EMSGSIZE ? &etcd_too_large : &invalid);
+        return false;
+    }
+    call->kind = kind_of(call, schema);
+    refusal = check_node(call);
     const struct front *front = call->request->front;
     if (refusal)
         call_fail(call, refusal);
-    else if (send_away_soon(call))
+    else if (must_hurry(call))
         loop_timer_set(front->loop, &call->late,
-                       loop_now_ms(front->loop) + diversion_wait_ms(front, front->read_ms_max),
-                       on_late, call);
+                       loop_now_ms(front->loop) + grace_read_ms(front, front->read_ms_max), on_late,
+                       call);
     return !refusal;
 }
 
@@ -413,7 +449,7 @@ static bool is_waiting(const struct call *call)
 static bool delays_drain(const struct call *call)
 {
     const struct request *request = call->request;
-    return request->server->is_draining && call->is_queued &&
+    return server_is_stopping(request->server) && call->is_queued &&
            (clock_monotonic_us() - request->started_us) / 1000 >= HTTPD_DRAIN_IDLE_MS_MAX;
 }
 
@@ -427,7 +463,7 @@ void call_check_waiting(struct front *front)
         if (!call_has_access(call->request) &&
             !(call_identify_again(call->request) && call->is_permitted(call)))
             call_give_up(call, PROTO_STATUS_NO_TOKEN);
-        else if (delays_drain(call) || front->server.is_diverting)
+        else if (delays_drain(call) || drain_reason(front))
             call_give_up(call, PROTO_STATUS_UNAVAILABLE);
     }
 }

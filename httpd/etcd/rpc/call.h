@@ -19,12 +19,13 @@
 struct call {
     struct request *request;
     TAILQ_ENTRY(call) link;           /* in etcd.calls */
-    struct loop_timer deadline, late; /* of the client, and of send_away_soon */
+    struct loop_timer deadline, late; /* of the client, and of DO_HURRY */
     struct read read; /* what the method reads and writes: request->read and request->write */
     struct write write;
     bool has_changed_members; /* so no error may say that nothing was done */
     bool is_queued;           /* it has had to wait for another client's lock */
     enum encoding encoding;
+    enum request_kind kind;
     struct buffer body;  /* of the request; the message points into it */
     struct arena arena;  /* the rest of the message, and what else the method needs */
     const void *message; /* a struct of codec/messages.h */
@@ -49,7 +50,7 @@ bool call_is_of_user(const struct request *request);
 bool call_identify_again(struct request *request);
 
 /* Reads the message of the request. `bytes` is the size of the method's struct, which is zeroed. NULL:
- * the request was refused. If the request is served again (reconnect.h), it begins again. */
+ * the request was refused. If the request is served again (waiting.h), it begins again. */
 void *call_begin(struct request *request, const struct schema *schema, size_t bytes);
 
 /* For answers: the header with the revision of the store that the client has seen. */

@@ -1,14 +1,14 @@
 #include "httpd/etcd/rpc/duplex.h"
 
 #include "httpd/backend/auth/refresh.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/status/liveness.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
-#include "httpd/etcd/rpc/leader_wait.h"
-#include "httpd/etcd/rpc/send_away.h"
 #include "httpd/http/reply.h"
+#include "httpd/http/route.h"
 #include "proto/commands/user.h"
 
 #include <assert.h>
@@ -83,7 +83,7 @@ static bool is_busy(const struct duplex *duplex)
 static bool may_read(const struct duplex *duplex)
 {
     const struct request *request = duplex->out.request;
-    if (request->server->is_draining && duplex->kind->is_busy && duplex->has_message &&
+    if (server_is_stopping(request->server) && duplex->kind->is_busy && duplex->has_message &&
         !request->has_whole_body)
         return false;
     return !is_busy(duplex) || (duplex->kind->reads_ahead && duplex->kind->reads_ahead(duplex));
@@ -222,7 +222,7 @@ static void on_deadline(void *context)
 /* Without a leader, etcd ends only the streams of clients that require one. */
 static void check_leader(struct duplex *duplex)
 {
-    if (leader_wait_is_declined(duplex->out.request))
+    if (liveness_reports_no_leader(duplex->out.request))
         duplex_end(duplex, &etcd_no_leader);
 }
 
@@ -233,10 +233,11 @@ static void check_member(struct duplex *duplex)
 {
     const struct liveness *liveness = duplex->front->liveness;
     bool is_diverted = liveness_has(liveness, LIVENESS_DIVERTED);
-    bool is_useless = duplex->kind->is_forwarded
-                          ? is_diverted && duplex->front->diversion.level != CLIENTS_READS_DRAINED
+    enum request_kind kind = duplex->out.request->route->request_kind;
+    bool is_useless = kind == KIND_RENEWAL /* the leader serves it, even if this node lags */
+                          ? is_diverted && duplex->front->grace.level != CLIENTS_READS_DRAINED
                           : is_diverted || liveness_has(liveness, LIVENESS_NOT_APPLYING);
-    if (!duplex->kind->outlives_faults &&
+    if (kind != KIND_STATUS &&
         (is_useless || liveness_has(liveness, LIVENESS_REMOVED) ||
          liveness_has(liveness, LIVENESS_JOINING) || liveness_has(liveness, LIVENESS_NO_DATA) ||
          liveness_has(liveness, LIVENESS_NO_STORAGED)))
@@ -269,7 +270,7 @@ static void check_drain(struct duplex *duplex)
 {
     const struct request *request = duplex->out.request;
     uint64_t end_ms = 0;
-    if (!request->server->is_draining)
+    if (!server_is_stopping(request->server))
         return;
     if (is_busy(duplex))
         end_ms = request->server->drain_started_ms + HTTPD_DRAIN_MS_MAX;
@@ -350,25 +351,23 @@ struct duplex *duplex_new(struct request *request, const struct duplex_kind *kin
 }
 
 /* JSON has its status before the stream, so the request must not get 200 without the leader that it needs. */
-static bool lacks_leader(const struct duplex *duplex)
-{
-    return leader_wait_is_declined(duplex->out.request) ||
-           (duplex->kind->is_forwarded && (duplex->front->availability.conditions & IS(no_leader)));
-}
-
 void duplex_answer(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
-    if (duplex->encoding == ENCODING_JSON && lacks_leader(duplex)) {
+    enum request_kind kind = request->route->request_kind;
+    bool lacks_leader = liveness_reports_no_leader(request) ||
+                        (kind == KIND_RENEWAL && duplex->front->drain.lacks_leader);
+    if (duplex->encoding == ENCODING_JSON && lacks_leader) {
         free_stream(&duplex->out);
         etcd_answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
     const struct etcd_error *error = deadline_set(request, &duplex->deadline, on_deadline, duplex);
-    if (!error && !leader_wait_reports_partition(request))
-        error = send_away_check(request, NULL);
-    if (error)
-        duplex_end(duplex, error);
+    request->is_sent_away = !error && duplex->encoding == ENCODING_PROTOBUF &&
+                            drain_grpc_action(request, kind) == DO_REFUSE &&
+                            !drain_reports_partition(request);
+    if (error || request->is_sent_away)
+        duplex_end(duplex, error ? error : &etcd_stopped);
     check_leader(duplex); /* before a message is read */
     request->waits_long = true;
     request->on_body = on_body;

@@ -12,9 +12,7 @@ struct duplex;
 
 struct duplex_kind {
     const struct schema *request, *response;
-    bool needs_message;   /* the call fails if the client ends its side without one */
-    bool outlives_faults; /* the call goes on if the node is removed or has no store */
-    bool is_forwarded;    /* the leader serves it, so it goes on while this node only lags */
+    bool needs_message; /* the call fails if the client ends its side without one */
     void (*on_message)(struct duplex *duplex, const void *message);
     /* Whether the last message has no answer yet. The next one waits for it. After the last answer, the
      * call ends if the client has ended its side. NULL: messages do not wait, and the call goes on. */

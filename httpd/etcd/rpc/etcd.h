@@ -11,7 +11,6 @@ struct etcd {
     struct etcd_writes *writes;                 /* etcd_writes.h */
     TAILQ_HEAD(, call) calls;                   /* call.h */
     TAILQ_HEAD(, duplex) streams;               /* duplex.h */
-    struct request_list without_leader;         /* leader_wait.h */
     LIST_HEAD(, withdrawal) paused_withdrawals; /* lock/withdrawal.h */
     uint64_t tickets;                           /* given to transactions (proto/commands/eval.h) */
     size_t kept_bytes;                          /* ETCD_TXN_KEPT_BYTES_SOFT */

@@ -1,8 +1,8 @@
 #include "httpd/etcd/watch/watch.h"
 
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/writes/writes.h"
 #include "httpd/etcd/rpc/call.h"
@@ -31,7 +31,7 @@ static struct watch_stream *stream_of(struct duplex *duplex)
 static bool must_refuse(const struct watch_stream *stream)
 {
     return TAILQ_EMPTY(&stream->watches) &&
-           outage_action(stream->duplex.front, OUTAGE_LOCAL_READ) == OUTAGE_REFUSE;
+           drain_action(stream->duplex.front, KIND_WATCH) == DO_REFUSE;
 }
 
 static void wake(void *context)

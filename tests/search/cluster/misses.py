@@ -13,8 +13,8 @@ MISSES = [
           "[LIVENESS_JOINING] = availability_is_joining(front),",
           "[LIVENESS_JOINING] = false,"),
          ("httpd/backend/status/liveness.c",
-          "[LIVENESS_DIVERTED] = diversion_ends_watches(front, conditions) &&",
-          "[LIVENESS_DIVERTED] = diversion_ends_watches(front, conditions) && "
+          "[LIVENESS_DIVERTED] = drain_ends_watches(front, conditions) &&",
+          "[LIVENESS_DIVERTED] = drain_ends_watches(front, conditions) && "
           '(!availability_is_joining(front) || strstr(state->reason.code, "repair")) &&'),
          ("httpd/etcd/watch/watch.c",
           "availability_may_be_joining(front) ||",

@@ -58,7 +58,7 @@ REVERTED = [
         ("httpd/etcd/lock/campaign.c", "(campaign->written || call->write.is_in_doubt))", "campaign->written)"),
     ]),
     ("a node that cannot serve keeps its clients", "02b5a80a", "stalls|stays ready", [
-        ("httpd/backend/status/diversion.c", "return condition_if(has_choice, conditions);", "return 0;"),
+        ("httpd/backend/status/grace.c", "return condition_if(has_choice, conditions);", "return 0;"),
     ]),
     ("a leader with a slow disk does not hand over", "b47ff3a7", "does not serve", [
         ("raftd/handover.c", "condition_if(pace->sync_ms >= PACE_LATE_SYNC_MS &&", "condition_if(false &&"),

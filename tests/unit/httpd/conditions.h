@@ -69,7 +69,7 @@ static void open_with(const struct row *row)
     fixture.on_storaged = play_storaged;
     fixture.plays_store_status = bit != IS(storaged_down);
     report(row->is_in_store || (bit & (IS(raftd_down) | IS(raftd_hangs))) ? 0 : bit);
-    fixture.front.pulse.is_lost = bit == IS(raftd_hangs);
+    fixture_set_raftd_hung(&fixture, bit == IS(raftd_hangs));
     if (bit & (IS(raftd_down) | IS(raftd_stopped)))
         end_raftd();
 }

@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/reads/reads.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/http/listener.h"
@@ -477,6 +478,12 @@ void fixture_set_tokens(struct fixture *fixture, const struct token *tokens, uns
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(fixture->front.loop, 10);
     }
+}
+
+void fixture_set_raftd_hung(struct fixture *fixture, bool is_hung)
+{
+    fixture->front.pulse.is_lost = is_hung;
+    drain_decide(&fixture->front);
 }
 
 void fixture_end_raftd(struct fixture *fixture)

@@ -113,6 +113,8 @@ void fixture_set_leader(struct fixture *fixture, bool has_leader);
 void fixture_set_conditions(struct fixture *fixture, uint32_t conditions);
 /* Makes raftd say which MESSAGES_VERSION the members need, and waits until the front end knows it. */
 void fixture_require_version(struct fixture *fixture, uint16_t version);
+/* Makes the front end believe that raftd hangs, or answers again, without the wait for its pulse. */
+void fixture_set_raftd_hung(struct fixture *fixture, bool is_hung);
 /* Ends raftd, and starts it again. */
 void fixture_end_raftd(struct fixture *fixture);
 void fixture_start_raftd(struct fixture *fixture);

@@ -76,6 +76,6 @@ subdir('etcd')
 test('test_front', executable('test_front', 'test_front.c', link_with: front_fixture, link_whole: front_lib,
   dependencies: [front_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 
-test('test_diversion', executable('test_diversion', 'test_diversion.c', '../../../httpd/backend/status/diversion.c',
-  c_args: '-Wno-unused-parameter', link_args: ['-Wl,--wrap=loop_now_ms', '-Wl,--wrap=loop_again_at', '-Wl,--wrap=inherit_has_mark'],
-  link_with: proto_lib, dependencies: [common_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'])
+test('test_grace', executable('test_grace', 'test_grace.c', c_args: '-Wno-unused-parameter',
+  link_args: '-Wl,--wrap=loop_now_ms,--wrap=loop_again_at,--wrap=inherit_has_mark,--wrap=share_is_crash_loop',
+  dependencies: [front_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'])

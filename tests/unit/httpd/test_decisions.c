@@ -57,11 +57,14 @@ static void stop_front_end(void)
     front_drain(&fixture.front);
 }
 
-/* The front end dials again after a short pause. */
+/* The front end dials again after a short pause. The clock runs meanwhile, so the table does not say when
+ * exactly a client notices the daemon. */
 static void await_connection(enum upstream_peer peer)
 {
+    clock_advance_us(1000ULL * LIMIT_RECONNECT_MS_MAX);
     WAIT_UNTIL(upstream_is_connected(&fixture.front, peer),
-               (clock_advance_us(1000), fixture_turn(&fixture, 1)));
+               (clock_advance_us(50), fixture_turn(&fixture, 1)));
+    clock_advance_us(1000ULL * STEP_MS);
 }
 
 static void start_raftd(void)
@@ -206,8 +209,8 @@ static void enter(const struct state *state, enum availability_others others)
         bus_refuse(&fixture.tokens_route, PROTO_STATUS_DAMAGED, "no");
         WAIT_UNTIL(access_is_outdated(front), fixture_turn(&fixture, 1));
     }
-    if (conditions & IS(raftd_hangs))
-        fixture.silent = fixture.holds_availability = front->pulse.is_lost = true;
+    fixture.silent = fixture.holds_availability = conditions & IS(raftd_hangs);
+    fixture_set_raftd_hung(&fixture, fixture.silent);
     if (conditions & (IS(raftd_down) | IS(raftd_stopped))) {
         fixture_end_raftd(&fixture);
         WAIT_UNTIL(!upstream_is_connected(front, UPSTREAM_RAFTD), fixture_turn(&fixture, 1));

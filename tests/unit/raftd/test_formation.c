@@ -56,7 +56,7 @@ static void read_answers(const char *letters, const char *own_cluster, struct se
     }
 }
 
-struct decision {
+struct drain {
     const char *answers, *own_cluster;
     bool is_empty;
     enum formation_step step;
@@ -66,7 +66,7 @@ struct decision {
     const char *seen_member;
 };
 
-static void expect(const struct decision *expected)
+static void expect(const struct drain *expected)
 {
     struct seed_answer answers[SEEDS];
     struct formation formation;
@@ -93,7 +93,7 @@ static void expect(const struct decision *expected)
 
 START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)
 {
-    static const struct decision decisions[] = {
+    static const struct drain decisions[] = {
         {"SNN", "", false, FORMATION_CREATE, 0, false, NULL},
         {"SN-", "", false, FORMATION_CREATE, 0, false, NULL},
         {"SNR", "", false, FORMATION_WAIT, 0, false, "http://c has data, but was removed"},
@@ -106,12 +106,12 @@ START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)
     for (unsigned i = 0; i < sizeof(decisions) / sizeof(*decisions); i++)
         expect(&decisions[i]);
     config.bootstrap = false; /* the node must not create a cluster */
-    expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, "the first seed"});
+    expect(&(struct drain){"SNN", "", false, FORMATION_WAIT, 0, false, "the first seed"});
     static const char *const behind_balancer[] = {"---", "-SN", "SS-", "NS=", "DSN", "NNN"};
     for (unsigned i = 0; i < 2 * sizeof(behind_balancer) / sizeof(*behind_balancer); i++) {
         config.bootstrap_needs_all = !(i % 2);
-        expect(&(struct decision){behind_balancer[i / 2], "", false, FORMATION_WAIT, 0, false,
-                                  "the seeds lead to no cluster"});
+        expect(&(struct drain){behind_balancer[i / 2], "", false, FORMATION_WAIT, 0, false,
+                               "the seeds lead to no cluster"});
     }
     config.bootstrap = true;
 }
@@ -120,7 +120,7 @@ END_TEST
 /* The disks of two members were lost, and the third is being restarted. */
 START_TEST(test_formation_empty_nodes_wait_for_a_cluster_with_data)
 {
-    static const struct decision decisions[] = {
+    static const struct drain decisions[] = {
         {"SN-", "", false, FORMATION_WAIT, 0, false, "http://c belongs to a cluster", "http://c"},
         {"SNX", "", false, FORMATION_JOIN, 2, false, "", "http://c"},
     };
@@ -131,7 +131,7 @@ END_TEST
 
 START_TEST(test_formation_with_quorum_all_each_seed_must_confirm)
 {
-    static const struct decision decisions[] = {
+    static const struct drain decisions[] = {
         {"SNN", "", false, FORMATION_CREATE, 0, false, NULL},
         {"SN-", "", false, FORMATION_WAIT, 0, false, "no answer from http://c"},
         {"NS-", "", false, FORMATION_WAIT, 0, false, "no answer from http://c"},
@@ -149,7 +149,7 @@ END_TEST
 
 static void expect_doubt(const char *reason)
 {
-    expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, reason});
+    expect(&(struct drain){"SNN", "", false, FORMATION_WAIT, 0, false, reason});
 }
 
 START_TEST(test_formation_with_quorum_all_other_nodes_count_too)
@@ -167,14 +167,14 @@ START_TEST(test_formation_with_quorum_all_other_nodes_count_too)
     census_note(&census, "y", true);
     expect_doubt("y has the data");
     census_note(&census, "y", false);
-    expect(&(struct decision){"SNN", "", false, FORMATION_CREATE, 0, false, NULL});
+    expect(&(struct drain){"SNN", "", false, FORMATION_CREATE, 0, false, NULL});
     config.bootstrap_needs_all = false;
 }
 END_TEST
 
 START_TEST(test_formation_nodes_that_disagree_create_nothing)
 {
-    static const struct decision decisions[] = {
+    static const struct drain decisions[] = {
         {"SDN", "", false, FORMATION_WAIT, 0, true, "http://b has a different list of seeds"},
         {"NSD", "", false, FORMATION_WAIT, 0, true, "http://c has a different list of seeds"},
         {"STN", "", false, FORMATION_WAIT, 0, true, "http://b is also called a"},
@@ -189,7 +189,7 @@ END_TEST
 
 START_TEST(test_formation_new_nodes_join_the_cluster_that_exists)
 {
-    static const struct decision decisions[] = {
+    static const struct drain decisions[] = {
         {"SNX", "", false, FORMATION_JOIN, 2, false, NULL},
         {"XSX", "", false, FORMATION_JOIN, 0, false, NULL},
         {"-SX", "", false, FORMATION_JOIN, 2, false, NULL},
@@ -204,7 +204,7 @@ END_TEST
 
 START_TEST(test_formation_members_stay_and_report_other_clusters)
 {
-    static const struct decision decisions[] = {
+    static const struct drain decisions[] = {
         {"MXX", "X", false, FORMATION_DONE, 0, false, NULL},
         /* The silent seed may belong to another cluster. */
         {"M-X", "X", false, FORMATION_WAIT, 0, false, NULL},

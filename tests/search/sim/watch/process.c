@@ -1,9 +1,9 @@
 /* What the simulated code needs of its process. The linker takes these functions in place of the real ones. */
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
-#include "httpd/backend/daemons/outage.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/liveness.h"
 #include "httpd/backend/writes/writes.h"
@@ -11,8 +11,6 @@
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/identity.h"
-#include "httpd/etcd/rpc/leader_wait.h"
-#include "httpd/etcd/rpc/send_away.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
 #include "tests/search/sim/watch/sim.h"
@@ -103,9 +101,9 @@ bool upstream_is_up(const struct front *front, enum upstream_peer peer)
 }
 
 /* storaged always returns. */
-enum outage_action outage_action(const struct front *front, enum outage_request kind)
+enum drain_action drain_action(const struct front *front, enum request_kind kind)
 {
-    return store.is_up ? OUTAGE_PROCEED : OUTAGE_WAIT;
+    return store.is_up ? DO_SERVE : DO_WAIT;
 }
 
 uint64_t upstream_connections(const struct front *front, enum upstream_peer peer)
@@ -295,24 +293,19 @@ uint64_t liveness_oldest(const struct liveness *liveness)
     return UINT64_MAX; /* so each watch gets a last notification */
 }
 
-bool leader_wait_reports_partition(const struct request *request)
+bool drain_reports_partition(const struct request *request)
 {
     return false;
 }
 
-bool leader_wait_is_declined(const struct request *request)
+bool liveness_reports_no_leader(const struct request *request)
 {
     return false;
 }
 
-bool availability_may_be_joining(const struct front *front)
+enum drain_action drain_grpc_action(const struct request *request, enum request_kind kind)
 {
-    return false;
-}
-
-const struct etcd_error *send_away_check(struct request *request, const void *message)
-{
-    return NULL;
+    return DO_SERVE;
 }
 
 bool call_has_access(const struct request *request)

@@ -1,8 +1,8 @@
 /* What gRPC requires of every method, and how streams and long waits end. Every lock has an owner. */
 #include "tests/unit/httpd/http2_client.h"
 
+#include "httpd/backend/drain.h"
 #include "httpd/backend/front.h"
-#include "httpd/backend/status/diversion.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/share.h"
 #include "proto/commands/eval.h"
@@ -414,7 +414,7 @@ START_TEST(test_renewal_does_not_wait_for_a_hung_raftd)
     clock_stop_after_ms(0);
     send_call("/etcdserverpb.Lease/LeaseKeepAlive", "", EMPTY, false);
     HTTP2_WAIT_FOR(&client, fixture.last_type == PROTO_RENEW);
-    fixture.front.pulse.is_lost = true;
+    fixture_set_raftd_hung(&fixture, true);
     clock_advance_us(200000);
     expect_status(14);
     clock_resume();
@@ -515,7 +515,7 @@ START_TEST(test_node_that_can_forward_serves_clients_that_return)
         if (rows[i] == IS(storaged_hangs))
             HTTP2_WAIT_FOR(&client, call.has_ended); /* the watch would get no event */
         else
-            ck_assert(!diversion_ends_watches(&fixture.front, rows[i]) && !call.has_ended);
+            ck_assert(!drain_ends_watches(&fixture.front, rows[i]) && !call.has_ended);
         ck_assert_int_lt(client.last_id, 0);
         end();
     }

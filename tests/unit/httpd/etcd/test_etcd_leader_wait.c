@@ -416,7 +416,7 @@ START_TEST(test_a_client_that_returns_gets_its_connection_with_the_leader_or_aft
     for (unsigned heals = 0; heals < 2; heals++) {
         begin(OTHERS_MAY_SERVE);
         uint64_t end_ms = clock_monotonic_ms() + LIMIT_ETCD_WAIT_MS;
-        PASS_UNTIL(fixture.front.server.is_diverting);
+        PASS_UNTIL(fixture.front.server.port.state == PORT_DRAINED);
         http2_client_close(&client);
         http2_client_open(&client, &fixture, 0);
         pass(end_ms - 1000 - clock_monotonic_ms());
@@ -453,7 +453,7 @@ END_TEST
 START_TEST(test_a_client_that_returns_learns_of_the_partition_only_on_such_a_stream)
 {
     begin(OTHERS_MAY_SERVE);
-    PASS_UNTIL(fixture.front.server.is_diverting);
+    PASS_UNTIL(fixture.front.server.port.state == PORT_DRAINED);
     http2_client_close(&client);
     http2_client_open(&client, &fixture, 0);
     PASS_UNTIL(is_greeted());
@@ -488,8 +488,8 @@ START_TEST(test_a_process_that_works_opens_the_port_that_others_have_shut)
     begin(OTHERS_MAY_SERVE);
     set_leader(true);
     for (unsigned i = 0; i < 2; i++) {
-        struct server other = {.listen_fd = fixture.listen_fd};
-        server_set_shut(&other, true);
+        struct server other = {.loop = fixture.front.loop, .listen_fd = fixture.listen_fd};
+        server_set_port(&other, (struct port){PORT_CLOSED});
         ck_assert(!is_listening());
     }
     PASS_UNTIL(is_listening());

@@ -82,7 +82,7 @@ START_TEST(test_a_call_that_is_sent_away_has_not_failed)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.availability.state.kind = AVAILABILITY_LEARNING;
     fixture_set_conditions(&fixture, IS(not_member) | IS(repairing));
-    WAIT_UNTIL(fixture.front.server.is_diverting, fixture_turn(&fixture, 1));
+    WAIT_UNTIL(fixture.front.server.port.state == PORT_DRAINED, fixture_turn(&fixture, 1));
     begin(PUT, KEY_A);
     ck_assert_int_eq(end(), OUTCOME_SENT_AWAY);
     fixture_close(&fixture);

@@ -88,13 +88,13 @@ START_TEST(test_etcd_call_is_not_refused_when_raftd_has_just_come_back)
 {
     int status = -1;
     open_fixture();
-    fixture.front.pulse.is_lost = true;
+    fixture_set_raftd_hung(&fixture, true);
     rpc_call(&fixture.front, &(struct rpc_options){.type = PROTO_READ_INDEX,
                                                    .ms_max = TIMING_PATIENCE_MS,
                                                    .on_end = note_status,
                                                    .context = &status});
     rpcs_at_turn_end(&fixture.front);
-    fixture.front.pulse.is_lost = false;
+    fixture_set_raftd_hung(&fixture, false);
     WAIT_UNTIL(status >= 0, fixture_turn(&fixture, 1));
     ck_assert_int_eq(status, PROTO_STATUS_OK);
     fixture_close(&fixture);
@@ -175,15 +175,15 @@ START_TEST(test_etcd_clients_are_sent_away_without_raftd)
     HTTP2_WAIT_FOR(&client, call.has_head && fixture.front.availability.others);
     fixture.config.election_timeout_ms = 1000000;
     fixture_end_raftd(&fixture);
-    HTTP2_WAIT_FOR(&client, fixture.front.diversion.sums[CLIENTS_DRAINED].is_growing);
+    HTTP2_WAIT_FOR(&client, fixture.front.grace.sums[CLIENTS_DRAINED].is_growing);
     struct http2_call put, waiting;
     http2_call_open(&put, &client, "/etcdserverpb.KV/Put", NULL);
     http2_call_send(&put, "\0\0\0\0\3\n\1k", 8, true);
     HTTP2_WAIT_FOR(&client, writes_are_pending(fixture.front.writes));
     http2_call_open(&waiting, &client, "/etcdserverpb.Lease/LeaseTimeToLive", NULL);
     http2_call_send(&waiting, LEASE_GRPC, sizeof(LEASE_GRPC) - 1, true);
-    HTTP2_WAIT_FOR(&client, !TAILQ_EMPTY(&fixture.front.disconnected));
-    fixture.front.diversion.sums[CLIENTS_DRAINED].ms =
+    HTTP2_WAIT_FOR(&client, !TAILQ_EMPTY(&fixture.front.waiting));
+    fixture.front.grace.sums[CLIENTS_DRAINED].ms =
         fixture.config.election_timeout_ms; /* it has lasted */
     HTTP2_WAIT_FOR(&client, call.has_ended && put.has_ended && waiting.has_ended);
     ck_assert_uint_eq(put.code, NGHTTP2_REFUSED_STREAM);

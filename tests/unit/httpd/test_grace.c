@@ -2,7 +2,8 @@
 #include "tests/unit/unit.h"
 
 #include "common/process/inherit.h"
-#include "httpd/backend/status/diversion.h"
+#include "httpd/backend/drain.h"
+#include "httpd/backend/status/grace.h"
 #include "httpd/http/share.h"
 
 #define PATIENCE_MS 2500u
@@ -35,15 +36,10 @@ bool __wrap_inherit_has_mark(enum inherit_mark asked)
     return asked == mark;
 }
 
-bool share_is_crash_loop(void)
+__typeof__(share_is_crash_loop) __wrap_share_is_crash_loop;
+bool __wrap_share_is_crash_loop(void)
 {
     return is_crash_loop;
-}
-
-void server_set_diverting(struct server *server, bool is_diverting, bool shuts_out)
-{
-    server->shuts_out = shuts_out;
-    server->is_diverting = is_diverting;
 }
 
 /* ---- helpers ---- */
@@ -62,21 +58,20 @@ static void begin(enum availability_others others)
 static bool diverts_after(uint64_t ms)
 {
     uint64_t end_ms = now_ms + ms;
-    diversion_at_turn_end(&front, conditions);
+    grace_at_turn_end(&front, conditions);
     while (due_ms > now_ms && due_ms <= end_ms) {
         now_ms = due_ms;
-        diversion_at_turn_end(&front, conditions);
+        grace_at_turn_end(&front, conditions);
     }
     now_ms = end_ms;
-    return front.server.is_diverting;
+    return drain_reason(&front);
 }
 
 static enum clients level_after(uint64_t ms)
 {
     bool diverts = diverts_after(ms);
-    ck_assert(diverts == (front.diversion.level >= CLIENTS_READS_DRAINED));
-    ck_assert(front.server.shuts_out == (front.diversion.level == CLIENTS_SHUT_OUT));
-    return front.diversion.level;
+    ck_assert(diverts == (front.grace.level >= CLIENTS_READS_DRAINED));
+    return front.grace.level;
 }
 
 /* ---- tests ---- */
@@ -94,7 +89,7 @@ START_TEST(test_each_condition_has_its_level_if_it_lasts_and_others_may_serve)
         front.availability.others = OTHERS_MAY_SERVE;
         ck_assert_uint_eq(level_after(PATIENCE_MS - 1), CLIENTS_STAY);
         ck_assert_uint_eq(level_after(1), each->clients);
-        ck_assert_str_eq(front.diversion.reason.code, each->clients ? each->code : "");
+        ck_assert_str_eq(front.grace.reason.code, each->clients ? each->code : "");
         conditions = 0;
         if (each->effects & MAY_RECUR)
             ck_assert_uint_eq(level_after(TIMEOUTS_STABLE_MS - 1), each->clients);
@@ -108,7 +103,7 @@ START_TEST(test_slow_node_has_the_whole_patience_for_a_restart_or_an_election)
     begin(OTHERS_MAY_SERVE);
     conditions = IS(disk_slow) | IS(disk_full);
     ck_assert_uint_eq(level_after(60000), CLIENTS_STEERED);
-    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 9000);
+    ck_assert_uint_eq(grace_read_ms(&front, 9000), 9000);
     conditions |= IS(raftd_down) | IS(no_leader);
     ck_assert_uint_eq(level_after(PATIENCE_MS - 1), CLIENTS_STEERED);
     ck_assert_uint_eq(level_after(1), CLIENTS_SHUT_OUT);
@@ -216,19 +211,19 @@ END_TEST
 START_TEST(test_reads_do_not_outwait_the_patience)
 {
     begin(OTHERS_MAY_SERVE);
-    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 9000);
+    ck_assert_uint_eq(grace_read_ms(&front, 9000), 9000);
     conditions = IS(lagging);
     ck_assert(!diverts_after(0));
-    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), PATIENCE_MS + 250);
-    ck_assert_uint_eq(diversion_wait_ms(&front, 100), 100);
+    ck_assert_uint_eq(grace_read_ms(&front, 9000), PATIENCE_MS + 250);
+    ck_assert_uint_eq(grace_read_ms(&front, 100), 100);
     ck_assert(diverts_after(PATIENCE_MS));
-    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 250);
+    ck_assert_uint_eq(grace_read_ms(&front, 9000), 250);
     front.availability.state.kind = AVAILABILITY_LEARNING;
     conditions = IS(not_member);
     ck_assert(diverts_after(0));
-    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), PATIENCE_MS + 250);
+    ck_assert_uint_eq(grace_read_ms(&front, 9000), PATIENCE_MS + 250);
     ck_assert(diverts_after(PATIENCE_MS));
-    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 250);
+    ck_assert_uint_eq(grace_read_ms(&front, 9000), 250);
 }
 END_TEST
 
@@ -237,9 +232,9 @@ START_TEST(test_diversion_of_a_front_end_that_crashes_in_a_loop)
     is_crash_loop = true;
     begin(OTHERS_MAY_SERVE);
     ck_assert(diverts_after(0));
-    ck_assert_str_eq(diversion_reason(&front)->code, reason_front_end_fails);
+    ck_assert_str_eq(drain_reason(&front)->code, reason_front_end_fails);
     ck_assert(diverts_after(TIMEOUTS_STABLE_MS - 1));
-    ck_assert_uint_lt(diversion_wait_ms(&front, 3000), 1000);
+    ck_assert_uint_lt(grace_read_ms(&front, 3000), 1000);
     ck_assert(!diverts_after(1));
     begin(OTHERS_NONE);
     ck_assert(!diverts_after(0));
@@ -247,7 +242,7 @@ START_TEST(test_diversion_of_a_front_end_that_crashes_in_a_loop)
 }
 END_TEST
 
-UNIT_MAIN("diversion", test_diversion_of_a_front_end_that_crashes_in_a_loop,
+UNIT_MAIN("grace", test_diversion_of_a_front_end_that_crashes_in_a_loop,
           test_reads_do_not_outwait_the_patience,
           test_each_condition_has_its_level_if_it_lasts_and_others_may_serve,
           test_slow_node_has_the_whole_patience_for_a_restart_or_an_election,
