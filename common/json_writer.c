@@ -129,8 +129,3 @@ void json_add_raw(struct buffer *into, const char *name, struct bytes json)
     json_begin_value(into, name);
     buffer_append(into, json.bytes, json.length);
 }
-
-void json_append_string(struct buffer *into, const void *bytes, size_t length)
-{
-    json_add_string(into, JSON_ALONE, bytes, length);
-}

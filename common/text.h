@@ -43,6 +43,3 @@ struct size_text {
     char text[32];
 };
 struct size_text size_text(double bytes, bool with_sign);
-
-/* As json_add_string with JSON_ALONE (json_writer.h). */
-void json_append_string(struct buffer *into, const void *bytes, size_t length);

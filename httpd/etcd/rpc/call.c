@@ -1,7 +1,7 @@
 #include "httpd/etcd/rpc/call.h"
 
 #include "common/clock.h"
-#include "common/text.h"
+#include "common/json_writer.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
 #include "httpd/backend/drain.h"
@@ -81,11 +81,7 @@ static void answer_json_error(struct request *request, unsigned http_status, enu
                               const char *text)
 {
     struct buffer body = {0};
-    buffer_printf(&body, "{\"error\":");
-    json_append_string(&body, (const uint8_t *)text, strlen(text));
-    buffer_printf(&body, ",\"message\":");
-    json_append_string(&body, (const uint8_t *)text, strlen(text));
-    buffer_printf(&body, ",\"code\":%d}", (int)code);
+    JSON_OBJECT(&body, JSON_ALONE, "error", text, "message", text, "code", code);
     request_answer(request, http_status, reply_json(&body));
 }
 

@@ -1,5 +1,6 @@
 #include "httpd/etcd/rpc/duplex.h"
 
+#include "common/json_writer.h"
 #include "httpd/backend/auth/refresh.h"
 #include "httpd/backend/drain.h"
 #include "httpd/backend/status/liveness.h"
@@ -173,9 +174,10 @@ void duplex_wake(struct duplex *duplex)
 /* HTTP/1.1 has no trailers, so an error is the last message. */
 static void add_json_error(struct duplex *duplex, const struct etcd_error *error)
 {
-    buffer_printf(&duplex->unsent,
-                  "{\"error\":{\"grpc_code\":%d,\"http_code\":%u,\"message\":\"%s\"}}\n",
-                  (int)error->code, etcd_code_to_http(error->code), error->text);
+    json_begin_object(&duplex->unsent, JSON_ALONE);
+    JSON_OBJECT(&duplex->unsent, "error", "grpc_code", error->code, "http_code",
+                etcd_code_to_http(error->code), "message", error->text);
+    json_end_line(&duplex->unsent);
 }
 
 /* Clients of JSON ask another node if the connection is closed (etcd_answer_status). One that requires

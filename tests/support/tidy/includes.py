@@ -208,6 +208,13 @@ def nettle_uses(texts):
             yield f"{file} includes Nettle, whose versions 3 and 4 are incompatible: use <gnutls/crypto.h>"
 
 
+def json_by_hand(texts):
+    pattern = r'cJSON_(Add|Create)|(printf|buffer_append)\([^;]*[{,"]\\"[\w%]+\\":(?! )'
+    for file, text in texts.items():
+        if not file.startswith("tests/") and re.search(pattern, text):
+            yield f"{file} writes JSON with cJSON or a format string: use common/json_writer.h"
+
+
 def layer_errors(texts):
     """Where a module includes one that LAYERS puts after it."""
     for folder, names in LAYERS.items():
@@ -229,6 +236,7 @@ def main():
     errors += layer_errors(texts)
     errors += frozen_formats(texts)
     errors += nettle_uses(texts)
+    errors += json_by_hand(texts)
     graph = {module(file): set() for file in texts}
     for file, text in texts.items():
         folder = folder_of(file)
