@@ -108,6 +108,18 @@ static void report_removal(struct raftd *raftd, uint64_t number)
         peers_send_removed(raftd->peers, number, &removed);
 }
 
+/* Otherwise the node would keep its clients until its election timeout. */
+void events_report_removals(struct raftd *raftd)
+{
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    if (raftd->reported_index == raft->configuration.index ||
+        raft->configuration.index > raft->commit_index)
+        return;
+    raftd->reported_index = raft->configuration.index;
+    for (uint32_t i = 0; i < raft->configuration_before.members_count; i++)
+        report_removal(raftd, raft->configuration_before.members[i].number);
+}
+
 void events_on_message(struct raftd *raftd, const struct raft_message *message)
 {
     if (message->type == RAFT_PREVOTE)

@@ -250,6 +250,7 @@ void raftd_flush(struct raftd *raftd)
         snapshot_out_stop_all(raftd->snapshot_out, conditions_first(doubts)->text);
     handover_flush(raftd);
     changes_flush(raftd->changes);
+    events_report_removals(raftd);
     founding_flush(&raftd->founding);
     update_key_budgets(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);

@@ -111,6 +111,7 @@ struct raftd {
     const char *hidden_file;
     uint64_t instance; /* random; distinguishes processes with the same node_id */
     uint32_t key_budget, short_key_budget; /* for new commands (proto/commands/key_budget.h) */
+    uint64_t reported_index;    /* of the last configuration whose removed members were told */
     uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
 };
 
@@ -125,6 +126,8 @@ void raftd_begin_drain(struct raftd *raftd);
 /* dispatch.c: listens on DATADIR_RAFTD_URL. */
 int raftd_listen(struct raftd *raftd, struct error *error);
 extern const struct router_rule raftd_rules[];
+/* events.c: at turn end, a leader tells the members whose removal it has committed. */
+void events_report_removals(struct raftd *raftd);
 /* network_files.c: restarts raftd if it cannot resolve names because /etc/resolv.conf or a similar
  * file has moved. */
 void raftd_watch_network_files(struct raftd *raftd);

@@ -136,6 +136,12 @@ REPLACE(void, peers_abandon, struct peers *peers, uint64_t number)
     members.abandoned = number;
 }
 
+REPLACE(void, peers_send_removed, struct peers *peers, uint64_t number,
+        const struct peer_removed *removed)
+{
+    members.told_of_removal |= 1u << number;
+}
+
 /* So raftd connects to no node. */
 REPLACE(void, peers_set_members, struct peers *peers, const struct membership *membership)
 {

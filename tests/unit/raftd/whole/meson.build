@@ -3,7 +3,7 @@ whole_wraps = []
 foreach name : ['bus_route_name', 'clock_monotonic_ms', 'clock_monotonic_us', 'clock_wall_ms', 'file_free_bytes',
   'loop_stop', 'peers_call', 'peers_call_small', 'peers_counters', 'peers_invite', 'peers_may_have_ended',
   'peers_may_send', 'peers_send', 'peers_send_entries', 'peers_set_members', 'peers_is_connected_at', 'peers_version',
-  'peers_invite_free', 'peers_is_blocked', 'peers_abandon', 'datadir_lock_directory']
+  'peers_invite_free', 'peers_is_blocked', 'peers_abandon', 'peers_send_removed', 'datadir_lock_directory']
   whole_wraps += '-Wl,--wrap=' + name
 endforeach
 own_wraps = {'test_log_limits': ['-Wl,--wrap=worker_drain'], 'test_repair_offer': ['-Wl,--wrap=bus_reply']}

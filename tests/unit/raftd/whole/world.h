@@ -102,6 +102,7 @@ extern struct members {
     bool is_full;          /* there is no space for a call to them */
     bool is_blocked;       /* the socket to them is full */
     uint64_t abandoned;    /* the last member whose silent connections were to be closed */
+    uint64_t told_of_removal; /* a bit for each member number */
     size_t url_bytes;      /* of invited nodes */
     bool is_inviting;      /* an invitation has been neither answered nor ended */
     bool ignores_invitations;
