@@ -6,6 +6,7 @@
 #include "httpd/api/lock_waits.h"
 #include "httpd/api/scans.h"
 #include "httpd/api/watches.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/front.h"
 #include "httpd/report/sampling.h"
 #include "httpd/routes.h"
@@ -19,7 +20,7 @@ static void at_turn_end(struct front *front)
 static void check_streams(struct front *front)
 {
     watches_check(front);
-    if (server_is_stopping(&front->server) || front->grace.level >= CLIENTS_READS_DRAINED)
+    if (drain_ends_waits(front))
         lock_waits_drain(httpd_of(front)->lock_waits);
 }
 

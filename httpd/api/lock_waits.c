@@ -8,6 +8,7 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/drain.h"
 #include "httpd/backend/writes/renewals.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
@@ -321,10 +322,8 @@ void lock_waits_at_turn_end(struct lock_waits *waits)
 
 static void end_for_drain(struct request *request)
 {
-    const struct front *front = request->front;
     lock_waits_abandon(data_of(request)->wait);
-    answer_unavailable(request, server_is_stopping(&front->server) ? "the node is shutting down"
-                                                                   : front->grace.reason.text);
+    answer_unavailable(request, drain_ends_waits(request->front));
 }
 
 void lock_waits_add(struct request *request, const struct lock_wait_options *options)
@@ -351,9 +350,7 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     request_set_timeout(request, options->wait_ms ? options->wait_ms : LIMIT_WRITE_MS_MAX,
                         on_timeout);
     set_timer(wait, options->is_repeated ? 0 : options->ttl_ms / 3);
-    if ((server_is_stopping(&request->front->server) ||
-         request->front->grace.level >= CLIENTS_READS_DRAINED) &&
-        !wait->only_confirms)
+    if (drain_ends_waits(request->front) && !wait->only_confirms)
         end_for_drain(request);
 }
 

@@ -48,6 +48,13 @@ static enum drain_mode mode_of(const struct front *front, const struct drain *no
     return front->grace.level == CLIENTS_READS_DRAINED ? MODE_READS_DRAINED : MODE_DRAINED;
 }
 
+/* A restarted node that is only behind will serve soon. Meanwhile, a new client is better off elsewhere. */
+static bool is_only_behind(const struct front *front, uint32_t conditions)
+{
+    return front->availability.others == OTHERS_MAY_SERVE && front->grace.level < CLIENTS_DRAINED &&
+           (conditions & ~(IS(no_leader) | IS(lagging) | IS(diverting))) == IS(catching_up);
+}
+
 /* The etcd port attracts no clients before it can serve them, and is closed whenever etcd would have exited.
  * Until raftd has reported the state of the node, a closed port stays closed. */
 static enum port_state port_of(const struct front *front, uint32_t conditions)
@@ -61,7 +68,7 @@ static enum port_state port_of(const struct front *front, uint32_t conditions)
         return PORT_CLOSED;
     if (is_shut_out)
         return PORT_SHUT_OUT;
-    if (front->drain.is_new)
+    if (front->drain.is_new || is_only_behind(front, conditions))
         return drain_reason(front) ? PORT_JOINING : PORT_STARTING;
     return drain_reason(front) ? PORT_DRAINED : PORT_OPEN;
 }
@@ -174,6 +181,13 @@ const struct reason *drain_reason(const struct front *front)
     if (!availability_may_be_member(front))
         return &front->availability.state.reason;
     return front->grace.level >= CLIENTS_READS_DRAINED ? &front->grace.reason : nullptr;
+}
+
+const char *drain_ends_waits(const struct front *front)
+{
+    if (server_is_stopping(&front->server))
+        return "the node is shutting down";
+    return drain_reason(front) ? drain_reason(front)->text : nullptr;
 }
 
 /* If only reads are drained, a watch that comes back has no other node, and late events are better than none.

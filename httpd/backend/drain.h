@@ -23,4 +23,6 @@ bool drain_closes_json(const struct request *request);
 bool drain_reports_partition(const struct request *request);
 /* Why the node drains its connections. nullptr: it does not. */
 const struct reason *drain_reason(const struct front *front);
+/* Why requests stop waiting for locks: the node drains, or the process stops. nullptr: they go on. */
+const char *drain_ends_waits(const struct front *front);
 bool drain_ends_watches(const struct front *front, uint32_t conditions);

@@ -34,7 +34,7 @@ static void check_streams(struct front *front)
 static void at_turn_end(struct front *front)
 {
     health_at_turn_end(front);
-    if (server_is_stopping(&front->server) || drain_reason(front))
+    if (drain_ends_waits(front))
         call_check_waiting(front);
 }
 

@@ -28,7 +28,7 @@ static const struct {
     unsigned ms, elections;
     const char *reason;
 } rows[LIVENESS_FAULTS_COUNT] = {
-    [LIVENESS_REMOVED] = {LIVENESS_PROBE_MS, 0, "this node was removed from its cluster"},
+    [LIVENESS_REMOVED] = {0, 0, "this node was removed from its cluster"},
     [LIVENESS_JOINING] = {0, 0, "this node has not caught up with a cluster yet"},
     [LIVENESS_NO_DATA] = {0, 0, sentence_state_differs},
     [LIVENESS_NO_STORAGED] = {LIVENESS_RESTART_MS, 0, "storaged is down or hangs on this node"},
@@ -110,8 +110,7 @@ void liveness_at_turn_end(struct liveness *liveness, uint32_t conditions)
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,
-        [LIVENESS_DIVERTED] =
-            drain_ends_watches(front, conditions) && state->kind != AVAILABILITY_REMOVED,
+        [LIVENESS_DIVERTED] = drain_ends_watches(front, conditions),
         [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED &&
                                front->drain.daemons[UPSTREAM_RAFTD] != UPSTREAM_EXPECTED,
     };

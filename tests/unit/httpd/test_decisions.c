@@ -45,6 +45,20 @@ static void elect_leader(void)
     fixture_set_leader(&fixture, true);
 }
 
+/* The version shows when the message has arrived. */
+static void set_behind(bool is_behind)
+{
+    fixture.node_state.is_behind = is_behind;
+    fixture_require_version(&fixture, MESSAGES_VERSION + 1);
+    fixture_require_version(&fixture, MESSAGES_VERSION);
+}
+
+static void catch_up(void)
+{
+    fixture.index = APPLIED;
+    set_behind(false);
+}
+
 static void remove_node(void)
 {
     fixture.status = PROTO_STATUS_UNAVAILABLE;
@@ -114,6 +128,9 @@ static const struct state {
     {"repairing", IS(not_member) | IS(repairing), .kind = AVAILABILITY_LEARNING},
     {"removed", IS(not_member), .kind = AVAILABILITY_REMOVED},
     {"catching_up", IS(catching_up)},
+    {"catching_up, then it has caught up", IS(catching_up), .then = catch_up},
+    {"catching_up and no_leader", IS(catching_up) | IS(no_leader)},
+    {"catching_up and disk_full", IS(catching_up) | IS(disk_full)},
     {"catching_up, then the node is removed", IS(catching_up), .then = remove_node},
 };
 
@@ -199,11 +216,8 @@ static void enter(const struct state *state, enum availability_others others)
     fixture_set_conditions(&fixture, conditions & ~FOUND_BY_FRONT_END);
     WAIT_UNTIL(front->availability.version == fixture.availability.version,
                fixture_turn(&fixture, 1));
-    if (conditions & IS(catching_up)) {
-        fixture.node_state.is_behind = true;
-        fixture_require_version(&fixture, MESSAGES_VERSION + 1);
-        fixture_require_version(&fixture, MESSAGES_VERSION);
-    }
+    if (conditions & IS(catching_up))
+        set_behind(true);
     if (conditions & IS(credentials_outdated)) {
         fixture.refuses_tokens = true;
         bus_refuse(&fixture.tokens_route, PROTO_STATUS_DAMAGED, "no");
