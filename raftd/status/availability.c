@@ -202,6 +202,8 @@ static void decide(struct availability *availability, struct availability_state 
     const struct consensus *consensus = availability->options.consensus;
     const struct raft_server *own =
         membership_server(consensus_membership(consensus), consensus_identity(consensus)->number);
+    /* A leader that removes itself goes on until that is committed. */
+    bool votes = own ? own->voter : consensus_is_leader(consensus);
     if (consensus_is_removed(consensus)) {
         state->kind = AVAILABILITY_REMOVED;
         if (availability->options.config->members_file[0])
@@ -220,8 +222,8 @@ static void decide(struct availability *availability, struct availability_state 
     } else if (is_claimed(availability)) {
         state->kind = AVAILABILITY_DISPLACED;
         state->reason = availability->claim;
-    } else if (!own || (!own->voter && !own->traits.stays_learner) ||
-               !has_applied_join(availability, own->voter)) {
+    } else if ((!votes && !(own && own->traits.stays_learner)) ||
+               !has_applied_join(availability, votes)) {
         state->kind = AVAILABILITY_LEARNING;
         explain_learner(availability, own, &state->reason);
     } else {

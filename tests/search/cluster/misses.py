@@ -8,14 +8,14 @@ MISSES = [
     # Repairs came later, so a node under repair stays closed.
     ("a joining node serves data without credentials", "b80ed5a5",
      "tests/system/clients/joining.py", "Joining.test_tokens", [
-         ("raftd/status/availability.c", "!has_applied_join(availability, own->voter)) {", "false) {"),
+         ("raftd/status/availability.c", "!has_applied_join(availability, votes)) {", "false) {"),
          ("httpd/backend/status/liveness.c",
           "[LIVENESS_JOINING] = availability_is_joining(front),",
           "[LIVENESS_JOINING] = false,"),
          ("httpd/backend/status/liveness.c",
-          "[LIVENESS_DIVERTED] = drain_ends_watches(front, conditions) &&",
+          "[LIVENESS_DIVERTED] = drain_ends_watches(front, conditions),",
           "[LIVENESS_DIVERTED] = drain_ends_watches(front, conditions) && "
-          '(!availability_is_joining(front) || strstr(state->reason.code, "repair")) &&'),
+          '(!availability_is_joining(front) || strstr(state->reason.code, "repair")),'),
          ("httpd/etcd/watch/watch.c",
           "availability_may_be_joining(front) ||",
           'strstr(front->availability.state.reason.code, "repair") ||'),

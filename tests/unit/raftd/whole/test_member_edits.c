@@ -163,6 +163,23 @@ START_TEST(test_leader_tells_a_member_of_its_removal_as_soon_as_that_is_committe
 }
 END_TEST
 
+/* Otherwise its clients would be told that it is catching up. */
+START_TEST(test_leader_stays_a_member_until_its_removal_is_committed)
+{
+    world_start(3);
+    struct membership changed = *current();
+    membership_remove(&changed, 0);
+    members.are_silent = true;
+    ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
+    world_settle();
+    ck_assert_uint_eq(availability_state(raftd.availability)->kind, AVAILABILITY_MEMBER);
+    members.are_silent = false;
+    world_advance(ELECTION_MS / 2);
+    ck_assert_uint_eq(availability_state(raftd.availability)->kind, AVAILABILITY_REMOVED);
+    world_stop();
+}
+END_TEST
+
 #define DEAD_MS (10 * ELECTION_MS)
 
 static void start_with_remove_dead_after(unsigned count)
@@ -325,4 +342,5 @@ UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_k
           test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,
           test_leader_tells_a_member_of_its_removal_as_soon_as_that_is_committed,
+          test_leader_stays_a_member_until_its_removal_is_committed,
           test_restarted_node_knows_its_members_at_once)
