@@ -261,7 +261,7 @@ class Responses(Case):
 
     def grpc_requests(self, lease):
         routes = (SOURCE / "httpd/etcd/routes.c").read_text()
-        paths = ([f"/etcdserverpb.{name}" for name in re.findall(r'(?:METHOD|STREAM)\("([\w/]+)"', routes)]
+        paths = ([f"/etcdserverpb.{name}" for name in re.findall(r'(?:METHOD|STATUS)\("([\w/]+)"', routes)]
                  + [f"/etcdserverpb.Auth/{name}" for name in re.findall(r'AUTH\("(\w+)"', routes)]
                  + re.findall(r'CALL\("(/v3\w+pb\.[\w/]+)"', routes))
         self.assertGreater(len(paths), 45)
