@@ -2,6 +2,8 @@
 
 #include "httpd/api/backups.h"
 #include "httpd/api/erasure.h"
+#include "httpd/api/increment.h"
+#include "httpd/api/key_ttl.h"
 #include "httpd/api/kv.h"
 #include "httpd/api/lease_lists.h"
 #include "httpd/api/leases.h"
@@ -30,6 +32,7 @@ static const char *const usage_parameters[] = {"prefix", "delimiter", "colons", 
                                                "depth",  "limit",     "at",     "since",
                                                "stale",  NULL};
 static const char *const put_parameters[] = {"key", "value", "ttl", "lease", NULL};
+static const char *const increment_parameters[] = {"key", "increment", "ttl", nullptr};
 static const char *const delete_parameters[] = {"key", "prefix", "start", "end", NULL};
 static const char *const key_parameter[] = {"key", NULL};
 static const char *const ttl_parameter[] = {"ttl", NULL};
@@ -61,12 +64,19 @@ const struct route routes[] = {
     {"/kv",           ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     read_parameters,   0,                    kv_prepare_read,     kv_serve_read},
     {"/kv",           ROUTE_EXACT, METHOD_PUT,    ACCESS_KEYS,     put_parameters,    ROUTE_BODY_VALUE,     kv_prepare_put,      kv_serve_put},
     {"/kv",           ROUTE_EXACT, METHOD_DELETE, ACCESS_KEYS,     delete_parameters, 0,                    kv_prepare_delete,   serve_write},
+    {"/kv",           ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     increment_parameters, 0,                 increment_prepare,   serve_write},
     {"/kv/",          ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     key_parameters,    0,                    kv_prepare_read,     kv_serve_read},
     {"/kv/",          ROUTE_BELOW, METHOD_PUT,    ACCESS_KEYS,     put_parameters,    ROUTE_BODY_VALUE,     kv_prepare_put,      kv_serve_put},
     {"/kv/",          ROUTE_BELOW, METHOD_DELETE, ACCESS_KEYS,     key_parameter,     0,                    kv_prepare_delete,   serve_write},
+    {"/kv/",          ROUTE_BELOW, METHOD_POST,   ACCESS_KEYS,     increment_parameters, 0,                 increment_prepare,   serve_write},
     {"/usage",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     usage_parameters,  0,                    kv_prepare_usage,    kv_serve_read},
 
     {"/txn",          ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     no_parameters,     HTTPD_TXN_BYTES_MAX,  NULL,                transaction_serve},
+
+    {"/ttl",          ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     key_parameter,     0,                    key_ttl_prepare,     key_ttl_serve},
+    {"/ttl",          ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     key_parameter,     0,                    key_ttl_prepare,     key_ttl_serve},
+    {"/ttl/",         ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     key_parameter,     0,                    key_ttl_prepare,     key_ttl_serve},
+    {"/ttl/",         ROUTE_BELOW, METHOD_POST,   ACCESS_KEYS,     key_parameter,     0,                    key_ttl_prepare,     key_ttl_serve},
 
     {"/leases",       ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     ttl_parameter,     0,                    leases_prepare_new,  serve_write},
     {"/leases",       ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     page_parameters,   0,                    lease_lists_prepare_leases, lease_lists_serve, PAGE},

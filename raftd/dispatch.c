@@ -177,6 +177,7 @@ const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
     [PROTO_LEASE]          = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
     [PROTO_LEASE_LIST]     = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
     [PROTO_RENEW]          = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    SMALL, WRITE_MS,  leases_refuse},
+    [PROTO_RENEW_KEYS]     = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    SMALL, WRITE_MS,  leases_refuse},
     [PROTO_JOIN]           = {raftd_on_join,       LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
     [PROTO_REMOVE]         = {raftd_on_remove,     LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
     [PROTO_MEMBER_EDIT]    = {raftd_on_edit,       LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},

@@ -103,6 +103,14 @@ static void set_refusal(const struct request *request, unsigned status, struct p
     audit_refusal(request, problem);
 }
 
+void answer_set_unfinished_upgrade(struct problem *problem)
+{
+    problem_set(
+        problem, HTTP_CONFLICT,
+        "this feature is new, and the upgrade is not finished; nothing was changed. Upgrade "
+        "all members, and then run conure-repl finish-upgrade");
+}
+
 void answer_too_many_keys(struct request *request)
 {
     struct problem problem;
@@ -170,6 +178,8 @@ void answer_status(struct request *request, unsigned status, const struct leader
         status = PROTO_STATUS_UNAVAILABLE;
     if (access_is_refusal(status))
         set_refusal(request, status, &problem);
+    else if (write_is_too_new(request, status) && !request->write->upgrades_to)
+        answer_set_unfinished_upgrade(&problem);
     else if (write_is_too_new(request, status))
         problem_set(&problem, HTTP_CONFLICT,
                     "a member still runs an earlier release, or cannot be reached; nothing was "

@@ -24,3 +24,5 @@ void answer_set_gone(struct problem *problem, uint64_t oldest_revision);
 void answer_gone(struct request *request, uint64_t oldest_revision);
 /* The write would delete more keys than its budget allows. */
 void answer_too_many_keys(struct request *request);
+/* For a feature of this release, while members may still return to the previous one. */
+void answer_set_unfinished_upgrade(struct problem *problem);

@@ -45,8 +45,10 @@ int erasure_prepare(struct request *request, struct problem *problem)
 {
     static const struct write_kind kind = {.encode_command = encode_command, .answer = answer};
     struct erasure *erasure = memory_new_zeroed(1, sizeof(*erasure));
-    erasure->write =
-        (struct write){.kind = &kind, .operation = COMMAND_ERASE_HISTORY, .may_use_reserve = true};
+    erasure->write = (struct write){.kind = &kind,
+                                    .operation = COMMAND_ERASE_HISTORY,
+                                    .upgrades_to = COMMAND_ERASE_HISTORY_SINCE,
+                                    .may_use_reserve = true};
     request_set_data(request, erasure, free);
     request->write = &erasure->write;
     const struct uri_parameter *until = uri_find(&request->uri, "until");

@@ -38,18 +38,18 @@ static int find_key(struct request *request, const uint8_t **ret_key, size_t *re
         return 0;
     }
     if (!parameter)
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           request->route->methods & METHOD_GET
-                               ? "missing key: use key=K or /kv/K for one key, or prefix=P or "
-                                 "start=A&end=B for a range"
-                               : "missing key: use key=K or /kv/K");
+        return problem_set(problem, HTTP_BAD_REQUEST, "missing key: use key=K or %s/K%s",
+                           request->route->path,
+                           request->route->prepare == kv_prepare_read
+                               ? " for one key, or prefix=P or start=A&end=B for a range"
+                               : "");
     *ret_key = parameter->value;
     *ret_key_bytes = parameter->value_bytes;
     return 0;
 }
 
-static int read_key(struct request *request, uint8_t right, const uint8_t **ret_key,
-                    size_t *ret_key_bytes, struct problem *problem)
+int kv_read_key(struct request *request, uint8_t right, const uint8_t **ret_key,
+                size_t *ret_key_bytes, struct problem *problem)
 {
     size_t bytes_max = request->front->config->key_bytes_max;
     int status = find_key(request, ret_key, ret_key_bytes, problem);
@@ -110,7 +110,7 @@ int kv_prepare_read(struct request *request, struct problem *problem)
     int status = range_read_moment(&request->uri, read, problem);
     read->read.is_local = read->is_stale || read->at;
     if (!status && !has_range)
-        status = read_key(request, TOKEN_READ, &read->read.key, &read->read.key_bytes, problem);
+        status = kv_read_key(request, TOKEN_READ, &read->read.key, &read->read.key_bytes, problem);
     if (status || (!has_range && !read->at && !read->at_ms && !read->all_versions)) {
         read->read.is_for_leader = is_redirected_by_default(request);
         return status;
@@ -198,7 +198,7 @@ static int prepare_write(struct request *request, enum command_operation operati
     command->operation = operation;
     request_set_data(request, write, free);
     request->write = &write->write;
-    int status = read_key(request, TOKEN_WRITE, &command->key, &command->key_bytes, problem);
+    int status = kv_read_key(request, TOKEN_WRITE, &command->key, &command->key_bytes, problem);
     return status ? status : condition_parse(head->if_match, head->if_none_match, command, problem);
 }
 

@@ -4,6 +4,11 @@
 
 #include "httpd/http/request.h"
 
+/* Finds the key in the path or the query, and checks its size and the client's right. Returns 0, or the
+ * status in `problem`. */
+int kv_read_key(struct request *request, uint8_t right, const uint8_t **ret_key,
+                size_t *ret_key_bytes, struct problem *problem);
+
 int kv_prepare_read(struct request *request, struct problem *problem);
 int kv_prepare_delete(struct request *request, struct problem *problem);
 int kv_prepare_put(struct request *request, struct problem *problem);

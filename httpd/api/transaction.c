@@ -2,6 +2,7 @@
 
 #include "common/json_writer.h"
 #include "httpd/api/answer.h"
+#include "httpd/api/increment.h"
 #include "httpd/api/transaction_read.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/writes/writes.h"
@@ -10,6 +11,8 @@
 #include "proto/commands/work.h"
 #include "proto/message.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The data of the request. */
@@ -46,16 +49,20 @@ static void append_get(struct buffer *into, const struct txn_result_record *reco
 
 static void append_result(struct buffer *into, const struct txn_result_record *record)
 {
+    bool is_increment = record->kind == TXN_INCREMENT;
     json_begin_object(into, JSON_ELEMENT);
     json_begin_object(into, record->kind == TXN_GET   ? "get"
                             : record->kind == TXN_PUT ? "put"
+                            : is_increment            ? "increment"
                                                       : "delete");
-    if (record->kind == TXN_PUT)
+    if (record->kind == TXN_PUT || is_increment)
         JSON_ADD(into, "revision", record->revision);
     if (record->kind == TXN_GET)
         append_get(into, record);
     else
         JSON_ADD(into, "existed", record->existed);
+    if (is_increment)
+        json_add_bytes(into, "value", record->value, record->value_bytes);
     json_end_object(into);
     json_end_object(into);
 }
@@ -79,11 +86,18 @@ static void answer(struct request *request, const struct result_record *record)
     struct wire_reader body = wire_reader_of(record->result, record->result_bytes);
     struct txn_result_head head;
     struct message_list list;
+    struct txn_result_record refused;
     struct problem problem;
     if (txn_result_decode(&body, &head, &list))
         head.status = PROTO_STATUS_UNKNOWN;
     if (head.status == PROTO_STATUS_OK) {
         answer_results(request, &head, list);
+    } else if (head.status == PROTO_STATUS_REFUSED && txn_result_next(&list, &refused)) {
+        char position[64];
+        (void)snprintf(position, sizeof(position),
+                       "%s[%" PRIu64 "].increment: ", head.succeeded ? "then" : "else",
+                       refused.revision);
+        increment_refuse(request, position, &refused);
     } else if (head.status == PROTO_STATUS_TOO_LARGE) {
         problem_set(&problem, HTTP_CONTENT_TOO_LARGE,
                     request->head.idempotency_key
@@ -116,13 +130,16 @@ static int check_operations(struct request *request, const struct txn_operation 
                             uint32_t count, struct problem *problem)
 {
     int status = 0;
-    for (uint32_t i = 0; i < count && !status; i++)
-        status = access_check_key(request, list[i].kind == TXN_GET ? TOKEN_READ : TOKEN_WRITE,
-                                  list[i].key, list[i].key_bytes, problem);
+    for (const struct txn_operation *each = list; count-- && !status; each++) {
+        if (each->kind != TXN_GET)
+            status = access_check_key(request, TOKEN_WRITE, each->key, each->key_bytes, problem);
+        if (!status && (each->kind == TXN_GET || each->kind == TXN_INCREMENT))
+            status = access_check_key(request, TOKEN_READ, each->key, each->key_bytes, problem);
+    }
     return status;
 }
 
-/* Comparisons need the right to read, because the answer says whether they are true. */
+/* Comparisons and increments need the right to read, because the answer reveals the value. */
 static int check_access(struct request *request, const struct txn_lists *lists,
                         struct problem *problem)
 {
@@ -173,7 +190,7 @@ void transaction_serve(struct request *request)
     const struct txn_lists *lists = &write->transaction.lists;
     write->write =
         (struct write){.kind = &transaction_kind,
-                       .operation = COMMAND_TXN,
+                       .operation = txn_operation_of(lists),
                        .may_use_reserve = !write->transaction.has_puts,
                        .needs_key_budget = uses_lease(lists->thens, lists->thens_count) ||
                                            uses_lease(lists->elses, lists->elses_count),

@@ -1,5 +1,6 @@
 #include "httpd/api/transaction_read.h"
 
+#include "common/counter.h"
 #include "common/json.h"
 #include "httpd/api/ttl.h"
 
@@ -69,27 +70,41 @@ enum member {
     HAS_EXISTS = 8,
     HAS_TTL = 16,
     HAS_LEASE = 32,
+    HAS_BY = 64,
 };
 #define COMPARE_MEMBERS (HAS_KEY | HAS_VALUE | HAS_REVISION | HAS_EXISTS)
 
 struct record {
-    struct json_text key, value;
+    struct json_text key, value, by;
     uint64_t revision;
     bool exists;
     struct key_lease lease;
     unsigned has; /* bits of enum member */
 };
 
-enum kind { KIND_TEXT, KIND_BASE64, KIND_NUMBER, KIND_ID, KIND_BOOL, KIND_TTL };
+enum kind { KIND_TEXT, KIND_BASE64, KIND_NUMBER, KIND_ID, KIND_BOOL, KIND_TTL, KIND_AMOUNT };
 
-/* A string, or a number of seconds. */
+/* A string, or a number as it is written. */
+static bool read_scalar(struct json_reader *json, struct json_text *ret_text)
+{
+    if (json_peek(json) == '"')
+        return json_read_string(json, ret_text);
+    const uint8_t *number = json->at;
+    bool is_value = json_skip_value(json);
+    *ret_text = (struct json_text){number, (size_t)(json->at - number)};
+    return is_value;
+}
+
 static bool read_ttl(struct json_reader *json, uint64_t *ret_ms)
 {
     struct json_text text;
-    if (json_peek(json) == '"')
-        return json_read_string(json, &text) && ttl_read(text.bytes, text.length, ret_ms);
-    const uint8_t *number = json->at;
-    return json_skip_value(json) && ttl_read(number, (size_t)(json->at - number), ret_ms);
+    return read_scalar(json, &text) && ttl_read(text.bytes, text.length, ret_ms);
+}
+
+static bool read_amount(struct json_reader *json, struct json_text *ret_text)
+{
+    return read_scalar(json, ret_text) &&
+           counter_is_valid((struct bytes){ret_text->bytes, ret_text->length});
 }
 
 static bool read_kind(struct json_reader *json, enum kind kind, void *into)
@@ -107,6 +122,8 @@ static bool read_kind(struct json_reader *json, enum kind kind, void *into)
         return json_read_bool(json, into);
     case KIND_TTL:
         return read_ttl(json, into);
+    case KIND_AMOUNT:
+        return read_amount(json, into);
     }
     return false;
 }
@@ -127,6 +144,7 @@ static const struct {
     {"ttl", HAS_TTL, KIND_TTL, offsetof(struct record, lease.ttl_ms), TTL_ALLOWED},
     {"lease", HAS_LEASE, KIND_ID, offsetof(struct record, lease.id),
      "the id of a lease, a number from 1"},
+    {"by", HAS_BY, KIND_AMOUNT, offsetof(struct record, by), "a whole number " COUNTER_RANGE},
 };
 #define MEMBERS_COUNT (sizeof(members) / sizeof(*members))
 
@@ -147,6 +165,7 @@ static int read_member(struct reading *reading, const struct json_text *name, un
     return fail_unknown(reading, name,
                         allowed == COMPARE_MEMBERS ? "key, value, revision and exists"
                         : allowed & HAS_VALUE      ? "key, value, ttl and lease"
+                        : allowed & HAS_BY         ? "key, by and ttl"
                                                    : "key");
 }
 
@@ -167,7 +186,7 @@ static int check_record(const struct reading *reading, const struct record *reco
 static int read_record(struct reading *reading, unsigned allowed, struct record *record)
 {
     struct json_text name;
-    *record = (struct record){.has = 0};
+    *record = (struct record){.by = {(const uint8_t *)"1", 1}};
     if (!json_take(&reading->json, '{'))
         return fail_syntax(reading, "an object");
     if (json_take(&reading->json, '}'))
@@ -227,6 +246,7 @@ static const struct {
     unsigned required, optional; /* members */
 } operations[] = {
     {"put", TXN_PUT, HAS_KEY | HAS_VALUE, HAS_TTL | HAS_LEASE},
+    {"increment", TXN_INCREMENT, HAS_KEY, HAS_BY | HAS_TTL},
     {"delete", TXN_DELETE, HAS_KEY, 0},
     {"get", TXN_GET, HAS_KEY, 0},
 };
@@ -235,21 +255,23 @@ static const struct {
 static int add_operation(struct reading *reading, const struct record *record, uint8_t kind,
                          struct buffer *into)
 {
+    struct json_text value = kind == TXN_INCREMENT ? record->by : record->value;
     struct txn_operation operation = {
         .kind = kind,
         .key = record->key.bytes,
         .key_bytes = record->key.length,
-        .value = record->value.bytes,
-        .value_bytes = record->value.length,
+        .value = value.bytes,
+        .value_bytes = value.length,
         .lease = record->lease,
     };
     if (into->length / sizeof(operation) == LIMIT_TXN_OPERATIONS_MAX)
         return fail(reading, HTTP_CONTENT_TOO_LARGE, "there are more than %u operations",
                     LIMIT_TXN_OPERATIONS_MAX);
     buffer_append(into, &operation, sizeof(operation));
-    reading->command_bytes += TXN_OPERATION_BYTES + operation.key_bytes + operation.value_bytes +
-                              (record->has & (HAS_TTL | HAS_LEASE) ? TXN_LEASE_BYTES : 0);
-    reading->into->has_puts = reading->into->has_puts || kind == TXN_PUT;
+    reading->command_bytes +=
+        TXN_OPERATION_BYTES + operation.key_bytes + operation.value_bytes +
+        (kind == TXN_INCREMENT || record->has & (HAS_TTL | HAS_LEASE) ? TXN_LEASE_BYTES : 0);
+    reading->into->has_puts = reading->into->has_puts || kind == TXN_PUT || kind == TXN_INCREMENT;
     reading->into->has_gets = reading->into->has_gets || kind == TXN_GET;
     return 0;
 }
@@ -272,7 +294,7 @@ static int read_named_operation(struct reading *reading, const struct json_text 
             status = add_operation(reading, &record, operations[i].kind, into);
         return status;
     }
-    return fail_unknown(reading, name, "put, delete and get");
+    return fail_unknown(reading, name, "put, increment, delete and get");
 }
 
 static int read_operation(struct reading *reading, struct buffer *into)
@@ -281,7 +303,7 @@ static int read_operation(struct reading *reading, struct buffer *into)
     reading->operation = NULL;
     if (!json_take(&reading->json, '{') || !json_read_string(&reading->json, &name) ||
         !json_take(&reading->json, ':'))
-        return fail_syntax(reading, "an object with put, delete or get");
+        return fail_syntax(reading, "an object with put, increment, delete or get");
     int status = read_named_operation(reading, &name, into);
     reading->operation = NULL;
     if (status)
@@ -366,6 +388,8 @@ static uint32_t result_bytes(const struct txn_operation *list, uint32_t count, s
         bytes += TXN_RESULT_RECORD_BYTES;
         if (list[i].kind == TXN_GET)
             bytes += list[i].key_bytes + value_bytes;
+        else if (list[i].kind == TXN_INCREMENT)
+            bytes += COUNTER_BYTES_MAX;
     }
     return bytes < TXN_RESULT_BYTES_MAX ? (uint32_t)bytes : TXN_RESULT_BYTES_MAX;
 }

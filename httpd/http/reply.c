@@ -143,6 +143,17 @@ struct reply reply_written(uint64_t revision, bool has_etag)
     return with_copy(reply, "OK\n", 3);
 }
 
+struct reply reply_counter(uint64_t revision, struct bytes value)
+{
+    struct reply reply = reply_new(TYPE_TEXT);
+    add_etag(&reply, revision);
+    add_number(&reply, HEADER_REVISION, revision);
+    reply = with_copy(reply, value.bytes, value.length);
+    buffer_append(&reply.text, "\n", 1);
+    reply.body_bytes++;
+    return reply;
+}
+
 struct reply reply_text(char *text)
 {
     return reply_typed(text, TYPE_TEXT);

@@ -46,6 +46,8 @@ struct reply reply_not_modified(uint64_t revision);
 struct reply reply_ok(void);
 /* The same with the revision. `has_etag`: the key exists with this revision. */
 struct reply reply_written(uint64_t revision, bool has_etag);
+/* The new value of a counter and a newline, with the revision of the key. */
+struct reply reply_counter(uint64_t revision, struct bytes value);
 /* These free `text` after the answer was sent. */
 struct reply reply_text(char *text);
 struct reply reply_typed(char *text, const char *type);

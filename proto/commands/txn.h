@@ -7,7 +7,11 @@
  * TXN_GET exceed the largest size of the result, or if TXN_DELETE_RANGE would delete more keys
  * than the key budget allows (key_budget.h); NO_LEASE,
  * if a lease does not exist or has too many keys; LEASES_FULL; or BAD_REQUEST. Except with OK,
- * nothing is changed. */
+ * nothing is changed.
+ *
+ * A transaction with a TXN_INCREMENT is the command TXN_WITH_INCREMENTS, which has no TXN_DELETE_RANGE. Its
+ * status is REFUSED if an increment fails. The only record of that result then has the position of the
+ * increment in its list as `revision`, and as `value` the counter that would overflow, if it is one. */
 #pragma once
 
 #include "common/buffer.h"
@@ -39,6 +43,9 @@ enum txn_operation_kind {
     TXN_DELETE_RANGE = 4, /* from `key` to `value` (exclusive); empty: from the first, to the end */
     /* Only in the encoded command: `struct txn_operation` has TXN_PUT and the lease. */
     TXN_PUT_WITH_LEASE = 5,
+    /* Adds the amount in `value` to the counter (common/counter.h), which is 0 if the key does not exist. Only then
+     * does `lease.ttl_ms` apply; an existing key keeps its lease. */
+    TXN_INCREMENT = 6,
 };
 
 struct txn_operation {
@@ -67,10 +74,13 @@ struct txn_lists {
     uint32_t compares_count, thens_count, elses_count;
     uint32_t result_bytes_max;
 };
+/* COMMAND_TXN or COMMAND_TXN_WITH_INCREMENTS. */
+enum command_operation txn_operation_of(const struct txn_lists *lists);
 void txn_encode(struct buffer *into, const struct txn_lists *lists);
 
 /* A command that has been checked. */
 struct txn {
+    uint8_t operation; /* as in txn_operation_of */
     uint32_t result_bytes_max;
     struct message_list compares, thens, elses;
 };
@@ -88,7 +98,7 @@ struct txn_result_record {
     uint8_t kind;
     uint64_t revision; /* of a TXN_DELETE_RANGE, the number of keys that it deleted */
     bool existed;
-    const uint8_t *key, *value; /* only for TXN_GET */
+    const uint8_t *key, *value; /* both for TXN_GET, and the new value for TXN_INCREMENT */
     size_t key_bytes, value_bytes;
 };
 LIST_FORMAT(txn_result, txn_result_head, txn_result_record)

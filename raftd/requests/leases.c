@@ -25,7 +25,8 @@ struct pending_lease {
     struct leases *leases;
     uint64_t read;          /* 0: free */
     struct bus_route route; /* zeros: the next leader responds */
-    uint16_t type;          /* PROTO_LEASE, PROTO_LEASE_LIST or PROTO_RENEW */
+    uint16_t type;          /* PROTO_LEASE, PROTO_LEASE_LIST, PROTO_RENEW or PROTO_RENEW_KEYS */
+    const struct renew_messages *renewals; /* for the last two */
     uint64_t forwarder;
     union {
         struct lease_request request;
@@ -102,7 +103,7 @@ static bool propose(struct leases *leases, const struct buffer *message)
 
 static uint16_t reply_type(uint16_t type)
 {
-    return type == PROTO_RENEW        ? PROTO_RENEWED
+    return renew_messages_of(type)    ? renew_messages_of(type)->reply
            : type == PROTO_LEASE_LIST ? PROTO_LEASE_LISTED
                                       : PROTO_LEASE_OK;
 }
@@ -110,8 +111,8 @@ static uint16_t reply_type(uint16_t type)
 static void refuse(const struct bus_route *route, uint16_t type, uint16_t status)
 {
     struct buffer body = {0};
-    if (type == PROTO_RENEW)
-        renewed_begin(&body, &(struct renewed_head){status});
+    if (renew_messages_of(type))
+        format_begin(&body, renew_messages_of(type)->reply_format, &(struct renewed_head){status});
     else if (type == PROTO_LEASE_LIST)
         lease_listed_begin(&body, &(struct lease_listed_head){.status = status});
     else
@@ -132,8 +133,10 @@ static int decode(const struct request *request, struct pending_lease *ret_pendi
     ret_pending->route = request->route;
     ret_pending->type = request->type;
     ret_pending->forwarder = request->forwarder;
-    if (request->type == PROTO_RENEW)
-        return renew_decode(&body, &ret_pending->renew, &renewals);
+    ret_pending->renewals = renew_messages_of(request->type);
+    if (ret_pending->renewals)
+        return format_decode_list(&body, ret_pending->renewals->call_format, &ret_pending->renew,
+                                  &renewals);
     return request->type == PROTO_LEASE_LIST ? lease_list_decode(&body, &ret_pending->list)
                                              : lease_decode(&body, &ret_pending->request);
 }
@@ -210,18 +213,20 @@ static void add_clears(struct buffer *into, const struct pending_lease *pending,
                        struct wire_reader reply)
 {
     struct wire_reader body = wire_reader_of(pending->body.bytes, pending->body.length);
+    const struct renew_messages *messages = pending->renewals;
     struct message_list renewals, results;
     struct renew_record renewal;
     struct renewed_record result;
     if (pending->type == PROTO_LEASE && wire_get_u16(&reply) == PROTO_STATUS_GAP)
         add_clear(into, pending->request.id);
-    if (pending->type != PROTO_RENEW || !pending->renew.clears_deadlines ||
-        renew_decode(&body, &(struct renew_head){0}, &renewals) ||
-        renewed_decode(&reply, &(struct renewed_head){0}, &results))
+    if (!messages || !pending->renew.clears_deadlines ||
+        format_decode_list(&body, messages->call_format, &(struct renew_head){0}, &renewals) ||
+        format_decode_list(&reply, messages->reply_format, &(struct renewed_head){0}, &results))
         return;
-    while (renew_next(&renewals, &renewal) && renewed_next(&results, &result))
+    while (format_next(&renewals, messages->call_format->record, &renewal) &&
+           format_next(&results, messages->reply_format->record, &result))
         if (result.status == PROTO_STATUS_GAP)
-            add_clear(into, renewal.id);
+            add_clear(into, renewal.key_bytes ? result.lease : renewal.id);
 }
 
 static void use(struct pending_lease *pending, uint64_t index_min);
@@ -239,8 +244,8 @@ static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_
         give_back(pending);
         return;
     }
-    if (end != BUS_REPLIED ||
-        (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED && type != PROTO_RENEWED)) {
+    if (end != BUS_REPLIED || (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED &&
+                               type != reply_type(pending->type))) {
         refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
         return;
     }
@@ -262,7 +267,7 @@ static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_
 static uint64_t index_for(const struct pending_lease *pending, uint64_t commit_index)
 {
     const struct leases *leases = pending->leases;
-    enum lease_action action = pending->type == PROTO_RENEW   ? LEASE_RENEW
+    enum lease_action action = pending->renewals              ? LEASE_RENEW
                                : pending->type == PROTO_LEASE ? pending->request.action
                                                               : LEASE_SHOW;
     bool has_restarted =
@@ -277,10 +282,11 @@ static uint64_t index_for(const struct pending_lease *pending, uint64_t commit_i
 static uint16_t encode_use(struct buffer *into, const struct pending_lease *pending,
                            uint64_t leadership, uint64_t index_min)
 {
-    if (pending->type == PROTO_RENEW) {
-        renew_use_encode(into, &(struct renew_use){leadership, index_min, pending->body.bytes,
-                                                   pending->body.length});
-        return PROTO_RENEW_USE;
+    if (pending->renewals) {
+        format_encode(
+            into, pending->renewals->use_format,
+            &(struct renew_use){leadership, index_min, pending->body.bytes, pending->body.length});
+        return pending->renewals->use;
     }
     if (pending->type == PROTO_LEASE_LIST) {
         lease_list_use_encode(into, &(struct lease_list_use){leadership, index_min, pending->list});

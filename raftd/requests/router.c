@@ -5,6 +5,7 @@
 #include "common/logger.h"
 #include "proto/contracts/applied_file.h"
 #include "proto/message.h"
+#include "proto/raft/renewal.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -12,7 +13,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-/* RENEW in flight to the leader. Further ones are held, so that reads and PING, which use the same
+/* Batches of renewals in flight to the leader. Further ones are held, so that reads and PING, which use the same
  * connection, always find a free call. */
 #define RENEWS_MAX (LIMIT_BUS_CALLS_MAX / 2)
 
@@ -238,13 +239,12 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
     }
 }
 
-/* `type` 0: any. */
-static unsigned count_forwarded(const struct router *router, uint16_t type)
+static unsigned count_forwarded(const struct router *router, bool only_renewals)
 {
     unsigned count = 0;
     for (const struct request *each = TAILQ_FIRST(&router->forwarded); each;
          each = TAILQ_NEXT(each, link))
-        count += !each->is_superseded && (!type || each->type == type);
+        count += !each->is_superseded && (!only_renewals || renew_messages_of(each->type));
     return count;
 }
 
@@ -254,7 +254,7 @@ static void forward(struct router *router, struct request *request)
     struct peers *peers = router->options.peers;
     uint64_t leader = router->raft->leader, term = router->raft->hard_state.term;
     assert(!request->forwarder && !request->is_superseded);
-    if (request->type == PROTO_RENEW && count_forwarded(router, PROTO_RENEW) >= RENEWS_MAX) {
+    if (renew_messages_of(request->type) && count_forwarded(router, true) >= RENEWS_MAX) {
         retry(router, request, PROTO_STATUS_BUSY);
         return;
     }
@@ -449,7 +449,7 @@ void router_flush(struct router *router)
 
 bool router_is_idle(const struct router *router)
 {
-    return !router->held_count && !count_forwarded(router, 0);
+    return !router->held_count && !count_forwarded(router, false);
 }
 
 /* ---- life ---- */

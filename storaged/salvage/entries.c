@@ -85,7 +85,7 @@ static void inspect_txn(struct inspection *inspection, struct bytes bytes)
         bool is_range = each.kind == TXN_DELETE_RANGE;
         note_lease(inspection, each.lease.id);
         note(inspection, is_range ? span : span_of_key(span.start),
-             is_range || each.kind == TXN_GET, each.kind != TXN_GET);
+             is_range || each.kind == TXN_GET || each.kind == TXN_INCREMENT, each.kind != TXN_GET);
     }
 }
 

@@ -227,12 +227,14 @@ static void await_report(struct expiry *expiry, const struct bus_route *route,
 }
 
 static void when_applied(struct expiry *expiry, const struct bus_request *request, uint64_t index,
-                         wait_answer_fn *fn)
+                         wait_answer_fn *fn, wait_scout_fn *scout)
 {
-    wait_queue_add(
-        expiry->wait_queue, *request,
-        &(struct wait_options){
-            .index_min = index, .wait_ms = LIMIT_WRITE_MS_MAX, .fn = fn, .context = expiry});
+    wait_queue_add(expiry->wait_queue, *request,
+                   &(struct wait_options){.index_min = index,
+                                          .wait_ms = LIMIT_WRITE_MS_MAX,
+                                          .fn = fn,
+                                          .scout = scout,
+                                          .context = expiry});
 }
 
 static void answer_poll(void *context, struct bus_request *request, bool in_time)
@@ -252,7 +254,7 @@ int expiry_on_poll(struct expiry *expiry, struct bus_request *request)
     struct lease_poll poll;
     int code = lease_poll_decode(&body, &poll);
     if (!code)
-        when_applied(expiry, request, poll.index_min, answer_poll);
+        when_applied(expiry, request, poll.index_min, answer_poll, nullptr);
     return code;
 }
 
@@ -366,42 +368,104 @@ int expiry_on_use(struct expiry *expiry, struct bus_request *request)
     struct lease_use use;
     int code = lease_use_decode(&body, &use);
     if (!code)
-        when_applied(expiry, request, use.index_min, answer_use);
+        when_applied(expiry, request, use.index_min, answer_use, nullptr);
     return code;
+}
+
+/* Fills in the revision and the lease of the key. Returns 0, STORE_NOT_FOUND or -EBADMSG. */
+static int find_key(struct store *store, const struct renew_record *renewal,
+                    struct renewed_record *result)
+{
+    struct bytes key = {renewal->key, renewal->key_bytes};
+    struct bytes own_key = {};
+    struct tree_record record;
+    int code = store_peek(store, key, &record);
+    if (code)
+        return code;
+    result->revision = record.revision;
+    code = leases_of_key(store, key, &result->lease);
+    if (!code)
+        code = leases_own_key(store, result->lease, &own_key);
+    result->is_own = own_key.length;
+    return code < 0 ? code : 0;
+}
+
+/* A client may see the times of each key that it may read, which its front end has checked. */
+static struct renewed_record renew(struct expiry *expiry, const struct renew_record *renewal,
+                                   uint64_t *call_steps)
+{
+    struct renewed_record result = {.lease = renewal->id};
+    int code = renewal->key_bytes ? find_key(expiry->store, renewal, &result) : 0;
+    if (code)
+        return (struct renewed_record){code < 0 ? PROTO_STATUS_UNAVAILABLE
+                                                : PROTO_STATUS_NOT_FOUND};
+    if (renewal->key_bytes && !result.lease)
+        return result;
+    bool only_shows = renewal->key_bytes && (renewal->only_shows || !result.is_own);
+    struct lease_reply reply =
+        use_as(expiry, only_shows ? TOKEN_ADMIN : renewal->token, result.lease,
+               only_shows ? LEASE_SHOW : LEASE_RENEW, call_steps);
+    result.status = reply.status;
+    result.ttl_ms = reply.ttl_ms;
+    result.remaining_ms = only_shows ? reply.remaining_ms : reply.ttl_ms;
+    result.fence = reply.fence;
+    result.keys_count = reply.keys_count;
+    return result;
+}
+
+static int decode_renewals(struct bus_request request, struct renew_use *ret_use,
+                           struct message_list *ret_list)
+{
+    const struct renew_messages *messages = renew_messages_of(request.type);
+    int code = format_decode(&request.body, messages->use_format, ret_use);
+    if (code)
+        return code;
+    struct wire_reader body = wire_reader_of(ret_use->renew, ret_use->renew_bytes);
+    return format_decode_list(&body, messages->call_format, &(struct renew_head){}, ret_list);
 }
 
 static void answer_renew(void *context, struct bus_request *request, bool in_time)
 {
+    const struct renew_messages *messages = renew_messages_of(request->type);
     struct expiry *expiry = context;
     struct renew_use use;
     struct renew_record renewal;
     struct message_list renewals;
     uint64_t steps = 0;
-    if (renew_use_decode(&request->body, &use))
+    if (decode_renewals(*request, &use, &renewals))
         return; /* it was checked when it arrived */
-    struct wire_reader body = wire_reader_of(use.renew, use.renew_bytes);
-    bool is_served = in_time && !renew_decode(&body, &(struct renew_head){0}, &renewals);
-    if (is_served)
+    if (in_time)
         set_leadership(expiry, use.leadership);
-    renewed_begin(&expiry->reply,
-                  &(struct renewed_head){is_served ? PROTO_STATUS_OK : PROTO_STATUS_UNAVAILABLE});
-    while (is_served && renew_next(&renewals, &renewal)) {
-        struct lease_reply reply = use_as(expiry, renewal.token, renewal.id, LEASE_RENEW, &steps);
-        renewed_add(&expiry->reply, &(struct renewed_record){reply.status, reply.ttl_ms,
-                                                             reply.fence, reply.keys_count});
+    format_begin(&expiry->reply, messages->reply_format,
+                 &(struct renewed_head){in_time ? PROTO_STATUS_OK : PROTO_STATUS_UNAVAILABLE});
+    while (in_time && format_next(&renewals, messages->call_format->record, &renewal)) {
+        struct renewed_record result = renew(expiry, &renewal, &steps);
+        format_add(&expiry->reply, messages->reply_format, &result);
     }
-    bus_reply(&request->route, PROTO_RENEWED, &expiry->reply);
+    bus_reply(&request->route, messages->reply, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
     schedule(expiry);
+}
+
+static void scout_keys(void *context, struct bus_request request)
+{
+    const struct expiry *expiry = context;
+    struct renew_record renewal;
+    struct message_list renewals;
+    if (decode_renewals(request, &(struct renew_use){}, &renewals))
+        return;
+    while (renew_keys_next(&renewals, &renewal))
+        (void)find_key(expiry->store, &renewal, &(struct renewed_record){});
 }
 
 int expiry_on_renew(struct expiry *expiry, struct bus_request *request)
 {
     struct wire_reader body = request->body;
     struct renew_use use;
-    int code = renew_use_decode(&body, &use);
+    int code = format_decode(&body, renew_messages_of(request->type)->use_format, &use);
     if (!code)
-        when_applied(expiry, request, use.index_min, answer_renew);
+        when_applied(expiry, request, use.index_min, answer_renew,
+                     request->type == PROTO_RENEW_KEYS_USE ? scout_keys : nullptr);
     return code;
 }
 
@@ -428,7 +492,7 @@ int expiry_on_list(struct expiry *expiry, struct bus_request *request)
     struct lease_list_use use;
     int code = lease_list_use_decode(&body, &use);
     if (!code)
-        when_applied(expiry, request, use.index_min, answer_list);
+        when_applied(expiry, request, use.index_min, answer_list, nullptr);
     return code;
 }
 

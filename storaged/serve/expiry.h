@@ -32,7 +32,7 @@ void expiry_reset(struct expiry *expiry);
 int expiry_on_poll(struct expiry *expiry, struct bus_request *request);
 int expiry_on_use(struct expiry *expiry, struct bus_request *request);
 int expiry_on_list(struct expiry *expiry, struct bus_request *request);
-/* The same for RENEW_USE and LEASE_DUE (proto/raft/renewal.h). */
+/* The same for RENEW_USE, RENEW_KEYS_USE and LEASE_DUE (proto/raft/renewal.h). */
 int expiry_on_renew(struct expiry *expiry, struct bus_request *request);
 int expiry_on_due(struct expiry *expiry, struct bus_request *request);
 /* Notes the applied index. Called by a timer every minute, and by tests. */

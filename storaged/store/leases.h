@@ -48,6 +48,9 @@ int leases_check_renewal(struct store *store, uint64_t token, uint64_t id, uint6
 
 int leases_count(struct store *store, uint64_t *ret_count);
 
+/* STORE_NOT_FOUND: the key has no lease. */
+int leases_of_key(struct store *store, struct bytes key, uint64_t *ret_id);
+
 struct lease_check {
     uint16_t
         status; /* OK, NO_LEASE (it does not exist, or is full), FORBIDDEN, NO_TOKEN or LEASES_FULL */

@@ -5,9 +5,11 @@
  * damaged page can stop it. The process then exits without another checkpoint, so the incomplete
  * change never reaches the disk (store_apply).
  *
- * The size of the result must be known before the first change. If a key is written before it is
- * read, the last value written before the read counts. A hash table remembers these writes. */
+ * The size of the result, and whether each increment is possible, must be known before the first change.
+ * If a key is written before it is read, the last value written before the read counts. A hash table
+ * remembers these writes. */
 #include "common/buffer.h"
+#include "common/counter.h"
 #include "proto/commands/once.h"
 #include "proto/commands/txn.h"
 #include "proto/commands/work.h"
@@ -18,6 +20,7 @@
 #include "storaged/store/private.h"
 #include "storaged/store/scouts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -30,9 +33,9 @@ static struct bytes key_of(const struct txn_operation *operation)
     return (struct bytes){operation->key, operation->key_bytes};
 }
 
-static struct bytes end_of(const struct txn_operation *range)
+static struct bytes value_of(const struct txn_operation *operation)
 {
-    return (struct bytes){range->value, range->value_bytes};
+    return (struct bytes){operation->value, operation->value_bytes};
 }
 
 /* ---- conditions ---- */
@@ -84,23 +87,41 @@ static int compares_hold(struct store *store, struct message_list list, bool *re
     return 0;
 }
 
-/* ---- size of the result ---- */
+/* ---- counters ---- */
 
-#define TABLE_SLOTS (2 * LIMIT_TXN_OPERATIONS_MAX)
-_Static_assert((TABLE_SLOTS & (TABLE_SLOTS - 1)) == 0, "the lowest bits of a hash select the slot");
+static const struct bytes missing_counter = {(const uint8_t *)"0", 1};
 
-/* The last write of each key so far. A slot is free if its key is NULL. */
+/* Returns 0, STORE_NOT_FOUND or -EBADMSG. A value that is too long for a counter is not read, and is empty. */
+static int read_counter(struct store *store, struct bytes key, struct bytes *ret_value)
+{
+    struct tree_record record;
+    int code = store_peek(store, key, &record);
+    *ret_value = code ? missing_counter : (struct bytes){};
+    if (code || record.value.length > COUNTER_BYTES_MAX)
+        return code;
+    code = store_get(store, key, &record);
+    if (!code)
+        *ret_value = record.value;
+    return code;
+}
+
+/* ---- before the first change ---- */
+
+/* The last write of each key so far. A slot is free if its key is empty. */
 struct written {
-    struct txn_operation slots[TABLE_SLOTS];
+    uint32_t slots_count;
+    struct written_key {
+        struct bytes key, value;
+        bool is_deleted;
+        struct counter sum; /* the value after an increment */
+    } slots[];
 };
 
-static struct txn_operation *written_slot(struct written *written,
-                                          const struct txn_operation *operation)
+static struct written_key *written_slot(struct written *written, struct bytes key)
 {
-    uint64_t hash = XXH3_64bits(operation->key, operation->key_bytes);
-    for (;; hash++) {
-        struct txn_operation *slot = &written->slots[hash % TABLE_SLOTS];
-        if (!slot->key || !node_compare(key_of(slot), key_of(operation)))
+    for (uint64_t hash = XXH3_64bits(key.bytes, key.length);; hash++) {
+        struct written_key *slot = &written->slots[hash % written->slots_count];
+        if (!slot->key.length || !node_compare(slot->key, key))
             return slot; /* there are twice as many slots as operations */
     }
 }
@@ -109,11 +130,11 @@ static struct txn_operation *written_slot(struct written *written,
 static int measure_get(struct store *store, struct written *written,
                        const struct txn_operation *operation, uint64_t *ret_value_bytes)
 {
-    const struct txn_operation *before = written_slot(written, operation);
+    const struct written_key *before = written_slot(written, key_of(operation));
     struct tree_record record;
     *ret_value_bytes = 0;
-    if (before->key) {
-        *ret_value_bytes = before->value_bytes;
+    if (before->key.length) {
+        *ret_value_bytes = before->value.length;
         return 0;
     }
     int code = store_peek(store, key_of(operation), &record);
@@ -126,8 +147,34 @@ static int measure_get(struct store *store, struct written *written,
  * range deletes before it is read still counts, so the size of the result may be too high. */
 struct measure {
     uint64_t result_bytes, value_bytes; /* of everything, and of the values that gets return */
+    struct txn_result_record refused;   /* the increment that fails, or zeros */
+    struct counter overflowing;         /* its value */
     struct admission admission;
 };
+
+static int measure_increment(struct apply *apply, struct written_key *slot,
+                             const struct txn_operation *operation, struct measure *measure)
+{
+    struct bytes value = slot->is_deleted ? missing_counter : slot->value;
+    int code = slot->is_deleted ? STORE_NOT_FOUND : 0;
+    if (!slot->key.length)
+        code = read_counter(apply->store, key_of(operation), &value);
+    if (code < 0)
+        return code;
+    if (!counter_add(value, value_of(operation), &slot->sum)) {
+        struct counter *old = &measure->overflowing;
+        bool is_counter = counter_add(value, missing_counter, old);
+        measure->refused = (struct txn_result_record){
+            .kind = TXN_INCREMENT, .value = old->text, .value_bytes = is_counter ? old->length : 0};
+        return 0;
+    }
+    slot->key = key_of(operation);
+    slot->value = (struct bytes){slot->sum.text, slot->sum.length};
+    slot->is_deleted = false;
+    measure->result_bytes += slot->sum.length;
+    return admission_add_put(apply, &measure->admission, slot->key,
+                             code == STORE_NOT_FOUND ? &operation->lease : &(struct key_lease){});
+}
 
 static int measure_operation(struct apply *apply, struct written *written,
                              const struct txn_operation *operation, struct measure *measure)
@@ -143,8 +190,12 @@ static int measure_operation(struct apply *apply, struct written *written,
     }
     if (operation->kind == TXN_DELETE_RANGE)
         return admission_add_range(apply, &measure->admission, key_of(operation),
-                                   end_of(operation));
-    *written_slot(written, operation) = *operation;
+                                   value_of(operation));
+    struct written_key *slot = written_slot(written, key_of(operation));
+    if (operation->kind == TXN_INCREMENT)
+        return measure_increment(apply, slot, operation, measure);
+    *slot =
+        (struct written_key){key_of(operation), value_of(operation), operation->kind == TXN_DELETE};
     if (operation->kind == TXN_PUT)
         return admission_add_put(apply, &measure->admission, key_of(operation), &operation->lease);
     admission_add_delete(&measure->admission);
@@ -153,14 +204,21 @@ static int measure_operation(struct apply *apply, struct written *written,
 
 static int measure_all(struct apply *apply, struct message_list list, struct measure *ret_measure)
 {
-    struct written *written = memory_new_zeroed(1, sizeof(*written));
+    uint32_t slots_count = 2 * list.left;
+    struct written *written =
+        memory_new_zeroed(1, sizeof(*written) + slots_count * sizeof(*written->slots));
     struct txn_operation operation;
     int code = 0;
+    written->slots_count = slots_count;
     ret_measure->result_bytes = TXN_RESULT_HEAD_BYTES;
     ret_measure->value_bytes = 0;
+    ret_measure->refused = (struct txn_result_record){};
     admission_begin(&ret_measure->admission);
-    while (!code && txn_operation_next(&list, &operation))
+    for (uint32_t i = 0;
+         !code && !ret_measure->refused.kind && txn_operation_next(&list, &operation); i++) {
         code = measure_operation(apply, written, &operation, ret_measure);
+        ret_measure->refused.revision = i;
+    }
     free(written);
     return code;
 }
@@ -168,6 +226,8 @@ static int measure_all(struct apply *apply, struct message_list list, struct mea
 /* OK, or the status with which the transaction is refused. */
 static uint16_t measure_status(const struct measure *measure, uint32_t result_bytes_max)
 {
+    if (measure->refused.kind)
+        return PROTO_STATUS_REFUSED;
     if (measure->admission.status != PROTO_STATUS_OK)
         return measure->admission.status;
     return measure->result_bytes <= result_bytes_max ? PROTO_STATUS_OK : PROTO_STATUS_TOO_LARGE;
@@ -194,10 +254,27 @@ static int apply_get(struct apply *apply, const struct txn_operation *operation)
     return 0;
 }
 
+/* Turns the put of an amount into that of the sum. */
+static int add_to_counter(struct store *store, struct command *put, struct counter *ret_sum)
+{
+    struct bytes value;
+    int code = read_counter(store, (struct bytes){put->key, put->key_bytes}, &value);
+    if (code < 0)
+        return code;
+    bool fits = counter_add(value, (struct bytes){put->value, put->value_bytes}, ret_sum);
+    assert(fits); /* measure_increment has checked it */
+    put->value = ret_sum->text;
+    put->value_bytes = ret_sum->length;
+    put->keeps_lease = code != STORE_NOT_FOUND;
+    if (put->keeps_lease)
+        put->lease = (struct key_lease){};
+    return 0;
+}
+
 static int apply_write(struct apply *apply, const struct txn_operation *operation)
 {
     struct command command = {
-        .operation = operation->kind == TXN_PUT ? COMMAND_PUT : COMMAND_DELETE,
+        .operation = operation->kind == TXN_DELETE ? COMMAND_DELETE : COMMAND_PUT,
         .key = operation->key,
         .key_bytes = operation->key_bytes,
         .value = operation->value,
@@ -205,11 +282,17 @@ static int apply_write(struct apply *apply, const struct txn_operation *operatio
         .lease = operation->lease,
     };
     struct command_result result;
-    int code = apply_key_command(apply, &command, &result);
+    struct counter sum = {};
+    int code = operation->kind == TXN_INCREMENT ? add_to_counter(apply->store, &command, &sum) : 0;
+    if (!code)
+        code = apply_key_command(apply, &command, &result);
     if (code)
         return code;
-    struct txn_result_record record = {
-        .kind = operation->kind, .revision = result.revision, .existed = result.existed};
+    struct txn_result_record record = {.kind = operation->kind,
+                                       .revision = result.revision,
+                                       .existed = result.existed,
+                                       .value = sum.text,
+                                       .value_bytes = sum.length};
     txn_result_add(apply->answer, &record);
     return 0;
 }
@@ -217,7 +300,7 @@ static int apply_write(struct apply *apply, const struct txn_operation *operatio
 static int apply_delete_range(struct apply *apply, const struct txn_operation *operation)
 {
     struct txn_result_record result = {.kind = TXN_DELETE_RANGE};
-    int code = delete_range_apply(apply, key_of(operation), end_of(operation), &result.revision);
+    int code = delete_range_apply(apply, key_of(operation), value_of(operation), &result.revision);
     result.existed = result.revision > 0;
     if (!code)
         txn_result_add(apply->answer, &result);
@@ -262,6 +345,8 @@ static int apply_transaction(struct apply *apply, struct bytes command)
     uint32_t result_bytes_max = apply->once_depth ? ONCE_RESULT_BYTES_MAX : TXN_RESULT_BYTES_MAX;
     head.status = measure_status(&measure, MIN(txn.result_bytes_max, result_bytes_max));
     txn_result_begin(apply->answer, &head);
+    if (head.status == PROTO_STATUS_REFUSED)
+        txn_result_add(apply->answer, &measure.refused);
     if (head.status != PROTO_STATUS_OK)
         return 0;
     code = apply_spend(apply, measure.value_bytes / WORK_COPIED_BYTES);
@@ -280,7 +365,7 @@ static uint64_t scout_operations(struct apply *apply, struct message_list list, 
         if (operation.kind == TXN_GET)
             bytes += scouts_key(apply->store, key_of(&operation), bytes < bytes_max, false);
         else if (operation.kind == TXN_DELETE_RANGE)
-            keys += delete_range_scout(apply, key_of(&operation), end_of(&operation));
+            keys += delete_range_scout(apply, key_of(&operation), value_of(&operation));
         else
             keys += scout_key_command(apply->store, key_of(&operation), operation.lease.id);
     }
@@ -303,6 +388,17 @@ static uint64_t scout_transaction(struct apply *apply, struct bytes command)
     return 0;
 }
 
+/* An increment that will fail changes nothing. */
+static void measure_sum(struct store *store, const struct txn_operation *increment,
+                        struct growth *growth)
+{
+    struct bytes value;
+    struct counter sum = {};
+    (void)read_counter(store, key_of(increment), &value);
+    (void)counter_add(value, value_of(increment), &sum);
+    growth_add_put(store, key_of(increment), sum.length, growth);
+}
+
 static void measure_transaction(struct store *store, struct bytes command, struct growth *growth)
 {
     struct txn txn;
@@ -313,6 +409,8 @@ static void measure_transaction(struct store *store, struct bytes command, struc
     while (txn_operation_next(&txn.thens, &each) || txn_operation_next(&txn.elses, &each))
         if (each.kind == TXN_PUT)
             growth_add_put(store, key_of(&each), each.value_bytes, growth);
+        else if (each.kind == TXN_INCREMENT)
+            measure_sum(store, &each, growth);
         else if (each.kind == TXN_DELETE && is_certain)
             growth_add_delete(store, key_of(&each), growth);
         else if (each.kind == TXN_DELETE_RANGE && is_certain)
@@ -322,3 +420,5 @@ static void measure_transaction(struct store *store, struct bytes command, struc
 
 /* It decodes for itself, because even an invalid transaction has the result of a transaction. */
 const struct handler handler_of_TXN = {apply_transaction, scout_transaction, measure_transaction};
+const struct handler handler_of_TXN_WITH_INCREMENTS = {apply_transaction, scout_transaction,
+                                                       measure_transaction};

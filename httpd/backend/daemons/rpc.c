@@ -12,6 +12,7 @@
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/peer.h"
+#include "proto/raft/renewal.h"
 #include "proto/reads/scan.h"
 
 #include <assert.h>
@@ -47,6 +48,7 @@ static const struct rpc_row rows[] = {
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS, .is_poll = true, .is_status = true},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true, .needs_store = true},
     {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      GIVEN,                    CHANGES, .needs_store = true},
+    {RAFTD(RENEW_KEYS, KEYS_RENEWED),                   HTTPD_RENEW_CALLS_MAX,      GIVEN,                    CHANGES, .needs_store = true},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true, .needs_store = true},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
@@ -208,7 +210,7 @@ static bool is_up(const struct front *front, const struct rpc_row *row)
 static bool is_held(const struct front *front, const struct rpc_row *row)
 {
     return row->peer == UPSTREAM_RAFTD && !row->is_status &&
-           drain_action(front, row->call == PROTO_RENEW ? KIND_RENEWAL : KIND_WRITE) == DO_WAIT;
+           drain_action(front, renew_messages_of(row->call) ? KIND_RENEWAL : KIND_WRITE) == DO_WAIT;
 }
 
 /* The next AVAILABILITY lets a raftd that is stopping exit, so all other replies must have arrived. */

@@ -83,7 +83,7 @@ static void log_branch(const struct audited *write, struct message_list operatio
         struct bytes key = {each.key, each.key_bytes}, end = {each.value, each.value_bytes};
         if (!write->is_unknown && !txn_result_next(&results, &result))
             return;
-        if (each.kind == TXN_PUT)
+        if (each.kind == TXN_PUT || each.kind == TXN_INCREMENT)
             log_keys(write, "written", key, NULL, 1);
         else if (each.kind == TXN_DELETE)
             log_keys(write, "deleted", key, NULL, result.existed);
@@ -142,7 +142,7 @@ static void log_nothing(struct audited *write)
 #define DECODES_key(it)                                                                            \
     ((it) == COMMAND_PUT || (it) == COMMAND_PUT_WITH_LEASE || (it) == COMMAND_DELETE)
 #define DECODES_lock(it) ((it) == COMMAND_ACQUIRE_LOCK || (it) == COMMAND_RELEASE_LOCK)
-#define DECODES_txn(it) ((it) == COMMAND_TXN)
+#define DECODES_txn(it) ((it) == COMMAND_TXN || (it) == COMMAND_TXN_WITH_INCREMENTS)
 #define DECODES_eval(it) ((it) == COMMAND_EVAL)
 #define DECODES_nothing(it) true
 #define COMMAND(name, number, since, audit)                                                        \

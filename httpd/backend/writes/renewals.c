@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define REPEAT_MS 20u /* the pause before renewals without an answer are sent again */
 
@@ -20,9 +21,14 @@ struct renewal {
     bool
         is_in_doubt; /* an attempt had no result, so a refusal must not say that nothing was done */
     TAILQ_ENTRY(renewal) place, by_age;
+    uint8_t key[];
 };
 
+/* In the order in which they send. */
+enum queue_kind { LEASES_SECOND, LEASES_FIRST, KEYS_SECOND, KEYS_FIRST, QUEUES_COUNT };
+
 struct queue {
+    const struct renew_messages *messages;
     struct renewal_list waiting;
     bool clears_deadlines;
     unsigned calls, calls_max;
@@ -31,7 +37,6 @@ struct queue {
 };
 
 struct batch {
-    struct renewals *renewals;
     struct queue *queue;
     struct renewal_list list;
     uint32_t count;
@@ -40,7 +45,7 @@ struct batch {
 
 struct renewals {
     struct front *front;
-    struct queue first, second;
+    struct queue queues[QUEUES_COUNT];
     LIST_HEAD(, batch) batches;
     struct renewal_list open; /* those that have not ended, the oldest first */
     uint64_t number;          /* of the newest one */
@@ -103,6 +108,14 @@ static void on_timeout(void *context)
 
 /* ---- replies ---- */
 
+static struct queue *queue_for(const struct renewal *renewal, bool clears_deadlines)
+{
+    struct queue *queues = renewal->renewals->queues;
+    if (renewal->options.record.key_bytes)
+        return &queues[clears_deadlines ? KEYS_SECOND : KEYS_FIRST];
+    return &queues[clears_deadlines ? LEASES_SECOND : LEASES_FIRST];
+}
+
 static void enqueue(struct queue *queue, struct renewal *renewal, unsigned pause_ms)
 {
     renewal->is_sent = false;
@@ -124,13 +137,12 @@ static bool is_repeated(const struct renewal *renewal, unsigned status)
 static void take_result(const struct batch *batch, struct renewal *renewal,
                         const struct renewed_record *result)
 {
-    struct renewals *renewals = batch->renewals;
     struct queue *queue = batch->queue;
     assert(renewal->is_sent);
     if (renewal->has_ended) {
         free(renewal);
     } else if (result->status == PROTO_STATUS_GAP) {
-        enqueue(&renewals->second, renewal, queue->clears_deadlines ? REPEAT_MS : 0);
+        enqueue(queue_for(renewal, true), renewal, queue->clears_deadlines ? REPEAT_MS : 0);
     } else if (result->status == PROTO_STATUS_BUSY) {
         enqueue(queue, renewal, HTTPD_LEASE_PAUSE_MS);
     } else if (is_repeated(renewal, result->status)) {
@@ -147,10 +159,11 @@ static void take_result(const struct batch *batch, struct renewal *renewal,
 static void on_renewed(void *context, unsigned status, struct wire_reader *body)
 {
     struct batch *batch = context;
+    const struct format *format = batch->queue->messages->reply_format;
     struct renewed_head head = {(uint16_t)status};
     struct message_list results = {.left = 0};
-    if (!status &&
-        (renewed_decode(body, &head, &results) || (!head.status && results.left != batch->count)))
+    if (!status && (format_decode_list(body, format, &head, &results) ||
+                    (!head.status && results.left != batch->count)))
         head.status = PROTO_STATUS_UNKNOWN;
     if (head.status)
         results.left = 0;
@@ -160,7 +173,7 @@ static void on_renewed(void *context, unsigned status, struct wire_reader *body)
     for (struct renewal *renewal = TAILQ_FIRST(&batch->list), *next; renewal; renewal = next) {
         next = TAILQ_NEXT(renewal, place);
         TAILQ_REMOVE(&batch->list, renewal, place);
-        (void)renewed_next(&results, &result);
+        (void)format_next(&results, format->record, &result);
         take_result(batch, renewal, &result);
     }
     LIST_REMOVE(batch, others);
@@ -186,18 +199,20 @@ static struct renewal *dequeue(struct queue *queue)
 static void send_batch(struct renewals *renewals, struct queue *queue, struct renewal *renewal)
 {
     struct batch *batch = memory_new(sizeof(*batch));
-    *batch = (struct batch){.renewals = renewals, .queue = queue};
+    *batch = (struct batch){.queue = queue};
     TAILQ_INIT(&batch->list);
     LIST_INSERT_HEAD(&renewals->batches, batch, others);
-    renew_begin(&renewals->message, &(struct renew_head){queue->clears_deadlines});
+    format_begin(&renewals->message, queue->messages->call_format,
+                 &(struct renew_head){queue->clears_deadlines});
     do {
         assert(!renewal->is_sent && !renewal->has_ended);
-        renew_add(&renewals->message, &renewal->options.record);
+        format_add(&renewals->message, queue->messages->call_format, &renewal->options.record);
         TAILQ_INSERT_TAIL(&batch->list, renewal, place);
         renewal->is_sent = true;
-    } while (++batch->count < LIMIT_BATCH_RECORDS_MAX && (renewal = dequeue(queue)));
+    } while (++batch->count < LIMIT_BATCH_RECORDS_MAX &&
+             renewals->message.length < RENEW_BYTES_SOFT && (renewal = dequeue(queue)));
     queue->calls++;
-    rpc_call(renewals->front, &(struct rpc_options){.type = PROTO_RENEW,
+    rpc_call(renewals->front, &(struct rpc_options){.type = queue->messages->call,
                                                     .body = &renewals->message,
                                                     .on_end = on_renewed,
                                                     .context = batch,
@@ -207,8 +222,8 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
 /* Without raftd, a call fails at once, and so do its renewals. */
 static bool may_send(const struct front *front, const struct queue *queue)
 {
-    return queue->calls < queue->calls_max &&
-           (rpc_is_possible(front, PROTO_RENEW) || drain_action(front, KIND_RENEWAL) == DO_REFUSE);
+    return queue->calls < queue->calls_max && (rpc_is_possible(front, queue->messages->call) ||
+                                               drain_action(front, KIND_RENEWAL) == DO_REFUSE);
 }
 
 static void send_waiting(struct renewals *renewals, struct queue *queue)
@@ -228,15 +243,18 @@ static void send_waiting(struct renewals *renewals, struct queue *queue)
 void renewals_add(struct front *front, const struct renewal_options *options)
 {
     struct renewals *renewals = front->renewals;
-    struct renewal *renewal = memory_new(sizeof(*renewal));
+    struct renewal *renewal = memory_new(sizeof(*renewal) + options->record.key_bytes);
     *renewal = (struct renewal){.renewals = renewals,
                                 .options = *options,
                                 .number = ++renewals->number,
                                 .due_ms = loop_now_ms(front->loop) + front->write_ms_max};
+    if (options->record.key_bytes)
+        renewal->options.record.key =
+            memcpy(renewal->key, options->record.key, options->record.key_bytes);
     *options->slot = renewal;
     TAILQ_INSERT_TAIL(&renewals->open, renewal, by_age);
     renewals->open_count++;
-    enqueue(&renewals->first, renewal, 0);
+    enqueue(queue_for(renewal, false), renewal, 0);
     if (!loop_timer_is_set(&renewals->timeout))
         loop_timer_set(front->loop, &renewals->timeout, renewal->due_ms, on_timeout, renewals);
 }
@@ -274,8 +292,8 @@ static void answer_barrier(struct renewals *renewals)
 
 void renewals_at_turn_end(struct renewals *renewals)
 {
-    send_waiting(renewals, &renewals->second);
-    send_waiting(renewals, &renewals->first);
+    for (enum queue_kind kind = LEASES_SECOND; kind < QUEUES_COUNT; kind++)
+        send_waiting(renewals, &renewals->queues[kind]);
     if (renewals->is_new)
         loop_again(renewals->front->loop);
     else if (renewals->is_asked || renewals->barrier.state == BARRIER_WAITING)
@@ -288,12 +306,14 @@ void renewals_at_turn_end(struct renewals *renewals)
 struct renewals *renewals_new(struct front *front)
 {
     struct renewals *renewals = memory_new(sizeof(*renewals));
-    *renewals = (struct renewals){
-        .front = front,
-        .first = {.calls_max = HTTPD_RENEW_CALLS_MAX},
-        .second = {.calls_max = HTTPD_RENEW_CALLS_MAX / 2, .clears_deadlines = true}};
-    TAILQ_INIT(&renewals->first.waiting);
-    TAILQ_INIT(&renewals->second.waiting);
+    *renewals = (struct renewals){.front = front};
+    for (enum queue_kind kind = LEASES_SECOND; kind < QUEUES_COUNT; kind++) {
+        struct queue *queue = &renewals->queues[kind];
+        queue->messages = renew_messages_of(kind < KEYS_SECOND ? PROTO_RENEW : PROTO_RENEW_KEYS);
+        queue->clears_deadlines = kind == LEASES_SECOND || kind == KEYS_SECOND;
+        queue->calls_max = HTTPD_RENEW_CALLS_MAX / (queue->clears_deadlines ? 2 : 1);
+        TAILQ_INIT(&queue->waiting);
+    }
     TAILQ_INIT(&renewals->open);
     return renewals;
 }
@@ -315,10 +335,10 @@ void renewals_free(struct renewals *renewals)
         free_list(&batch->list);
         free(batch);
     }
-    free_list(&renewals->first.waiting);
-    free_list(&renewals->second.waiting);
-    loop_timer_cancel(loop, &renewals->first.timer);
-    loop_timer_cancel(loop, &renewals->second.timer);
+    for (enum queue_kind kind = LEASES_SECOND; kind < QUEUES_COUNT; kind++) {
+        free_list(&renewals->queues[kind].waiting);
+        loop_timer_cancel(loop, &renewals->queues[kind].timer);
+    }
     loop_timer_cancel(loop, &renewals->timeout);
     buffer_free(&renewals->message);
     free(renewals);

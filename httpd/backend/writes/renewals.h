@@ -4,8 +4,9 @@
  *   renewals_add --> queue --> RENEW --> on_end
  *                                `--> the deadline is saved --> second queue --> RENEW --> on_end
  *
- * The second queue keeps the other renewals from waiting for the log. This module also answers
- * BARRIER, so no lease expires while its renewal is here (invariant 23). */
+ * The second queue keeps the other renewals from waiting for the log. Records with a key have two more
+ * queues, for RENEW_KEYS. This module also answers BARRIER,
+ * so no lease expires while its renewal is here (invariant 23). */
 #pragma once
 
 #include "httpd/backend/front_state.h"
@@ -18,7 +19,7 @@ struct renewal;
 typedef void renewal_fn(void *context, const struct renewed_record *result);
 
 struct renewal_options {
-    struct renew_record record;
+    struct renew_record record; /* its key is copied */
     renewal_fn *on_end; /* called within front.write_ms_max */
     void *context;
     struct renewal **slot; /* points to the renewal until it ends */

@@ -6,6 +6,7 @@
 #include "proto/author.h"
 #include "proto/commands/envelope.h"
 #include "proto/commands/work.h"
+#include "proto/hello.h"
 #include "proto/message.h"
 
 #include <assert.h>
@@ -53,8 +54,11 @@ struct propose_head write_needs(const struct request *request)
     const struct write *write = request->write;
     struct envelope envelope = envelope_of(request);
     struct propose_head head = envelope_needs(&envelope, (uint8_t)write->operation);
-    return write->upgrades_to > head.since ? (struct propose_head){.since = write->upgrades_to}
-                                           : head;
+    if (write->upgrades_to && write->upgrades_to >= head.since)
+        return (struct propose_head){.since = write->upgrades_to};
+    /* An application must not end the operator's chance to downgrade. */
+    head.is_optional |= head.since == MESSAGES_VERSION;
+    return head;
 }
 
 void write_declare(const struct request *request)
@@ -113,5 +117,5 @@ struct command_result write_result(const struct result_record *record)
 bool write_is_too_new(const struct request *request, unsigned status)
 {
     return status == PROTO_STATUS_BAD_REQUEST && request->write && request->write->head.since &&
-           !request->write->head.is_optional;
+           (!request->write->head.is_optional || request->write->head.since == MESSAGES_VERSION);
 }

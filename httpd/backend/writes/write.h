@@ -33,7 +33,7 @@ struct write {
     bool is_open_ended;    /* its work also depends on the data */
     bool checks_keys;      /* it deletes a lease, and the client may not write all keys */
     uint32_t steps; /* for its operations (proto/commands/work.h); 0: it is not a transaction */
-    uint16_t upgrades_to;    /* its purpose is to make the cluster require this MESSAGES_VERSION */
+    uint16_t upgrades_to;    /* it may make the cluster require this MESSAGES_VERSION */
     size_t result_bytes_max; /* 0: that of a struct command_result */
     struct bytes client;     /* of a lock (proto/commands/lock.h) */
 
@@ -61,6 +61,6 @@ void write_encode(const struct request *request, struct buffer *into);
 
 /* The result of a command that has a struct command_result. UNKNOWN: it is damaged. */
 struct command_result write_result(const struct result_record *record);
-/* Whether this PROTO_STATUS of the request means that a member of an earlier release cannot apply the
- * command. */
+/* Whether this PROTO_STATUS of the request means that the command needs a release which the cluster does
+ * not require yet. */
 bool write_is_too_new(const struct request *request, unsigned status);

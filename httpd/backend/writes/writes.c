@@ -153,7 +153,8 @@ static void write_answer(struct request *request, const struct result_record *re
     bool has_limit = request->write->work_limit > 0;
     if (record->status == PROTO_STATUS_BUSY && has_limit)
         send_after_pause(request);
-    else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->head.is_optional)
+    else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->head.is_optional &&
+             !write_is_too_new(request, record->status))
         fail(request, PROTO_STATUS_UNAVAILABLE, hint); /* the leader has an older configuration */
     else if (record->status != PROTO_STATUS_OK)
         fail(request, result_refusal(record), hint);

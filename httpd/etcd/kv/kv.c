@@ -96,6 +96,7 @@ void kv_serve_compact(struct request *request)
     call->write =
         (struct write){.kind = &kind,
                        .operation = compaction->physical ? COMMAND_ERASE_HISTORY : COMMAND_COMPACT,
+                       .upgrades_to = compaction->physical ? COMMAND_ERASE_HISTORY_SINCE : 0,
                        .may_use_reserve = true};
     if (access_check_all(request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
