@@ -38,7 +38,8 @@ static inline struct bytes record_value(const struct record *record)
 }
 
 /* Only the lease of a key with a TTL is created by the write of the key, and its id begins with that
- * revision (choose_id in storaged/store/leases.c). No other key can use it. */
+ * revision (choose_id in storaged/store/leases.c). No other key can use it. A counter keeps such a lease
+ * through later revisions, which only key_ttl_is_own recognizes. */
 static inline bool record_is_own_lease(uint64_t lease, uint64_t revision)
 {
     return lease && lease / LIMIT_TXN_OPERATIONS_MAX == revision;

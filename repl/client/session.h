@@ -16,6 +16,7 @@ struct session {
     bool exit_requested;
     bool is_compared; /* the clusters of the servers (clusters.h) */
     bool is_muted;    /* errors are not printed, because they repeat the last one */
+    uint64_t shared_lease; /* the last one that key_ttl_is_own has found not to be a key's own */
     int exit_code;    /* of the last command that failed; 0: all succeeded */
 };
 

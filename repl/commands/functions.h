@@ -7,6 +7,8 @@
 typedef int command_fn(const struct invocation *invocation);
 
 command_fn command_put, command_get, command_delete; /* keys/kv.c */
+command_fn command_increment;                        /* keys/kv.c */
+command_fn command_ttl, command_renew;               /* keys/ttl.c */
 command_fn command_scan, command_export;             /* keys/scan.c */
 command_fn command_copy, command_move;               /* keys/copy.c */
 command_fn command_du;                               /* keys/usage.c */

@@ -1,5 +1,6 @@
 #include "repl/commands/history/undo_expiry.h"
 
+#include "repl/client/key_ttl.h"
 #include "repl/client/lease_times.h"
 #include "repl/client/listing.h"
 #include "repl/commands/plan/plan.h"
@@ -13,6 +14,7 @@ struct present {
 static int restore_expiry(struct lease_times *leases, struct undo_key *key, struct present now)
 {
     struct lease_time time;
+    key->had_own_ttl |= now.is_own && now.lease == key->lease; /* increments have kept it */
     bool takes_ttl = key->had_own_ttl && now.is_own;
     if (key->had_own_ttl && !now.lease) {
         key->verdict = UNDO_TTL_LOST;
@@ -58,13 +60,14 @@ static int read_present(struct listing *listing, const struct undo_key *key,
 {
     uint64_t revision = 0;
     bool matters = key->verdict == UNDO_SAME_VALUE ||
-                   (key->verdict == UNDO_WRITE && (key->had_own_ttl || key->is_delete));
+                   (key->verdict == UNDO_WRITE && (key->lease || key->is_delete));
     int exit_code = key->exists && matters
                         ? listing_seek(listing, buffer_bytes(&key->key), &revision)
                         : EXIT_CODE_OK;
-    uint64_t lease = revision ? listing->record.lease : 0;
-    *ret_now = (struct present){lease, record_is_own_lease(lease, revision)};
-    return exit_code;
+    *ret_now = (struct present){revision ? listing->record.lease : 0};
+    return exit_code || !revision
+               ? exit_code
+               : key_ttl_is_own(listing->invocation, &listing->record, &ret_now->is_own);
 }
 
 int undo_judge_expiries(const struct undo *undo, bool is_key)

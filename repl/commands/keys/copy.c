@@ -3,6 +3,7 @@
  * only if it has not changed. */
 #include "repl/commands/functions.h"
 
+#include "repl/client/key_ttl.h"
 #include "repl/client/lease_times.h"
 #include "repl/client/listing.h"
 #include "repl/commands/plan/apply.h"
@@ -40,9 +41,10 @@ static int want_copy(struct copy *copy, const struct record *source)
             !copy->plan.invocation->options->prefix; /* the user has named this key */
         return plan_skip(&copy->plan, record_key(source), PLAN_ETCD_LOCK);
     }
-    bool is_own = record_is_own_lease(source->lease, source->revision);
-    int exit_code = source->lease ? lease_times_find(&copy->leases, source->lease, !is_own, &time)
-                                  : EXIT_CODE_OK;
+    bool is_own = false;
+    int exit_code = key_ttl_is_own(copy->plan.invocation, source, &is_own);
+    if (!exit_code && source->lease)
+        exit_code = lease_times_find(&copy->leases, source->lease, !is_own, &time);
     if (exit_code)
         return exit_code;
     wanted.lease = is_own ? 0 : source->lease;
@@ -68,8 +70,12 @@ static int on_target(void *context, const struct change *wanted, const struct re
     struct copy *copy = context;
     const struct options *options = copy->plan.invocation->options;
     bool is_same = stored && !bytes_compare(record_value(stored), wanted->value) &&
-                   (wanted->ttl_ms ? record_is_own_lease(stored->lease, stored->revision)
-                                   : stored->lease == wanted->lease);
+                   (wanted->ttl_ms || stored->lease == wanted->lease);
+    int exit_code = is_same && wanted->ttl_ms
+                        ? key_ttl_is_own(copy->plan.invocation, stored, &is_same)
+                        : EXIT_CODE_OK;
+    if (exit_code)
+        return exit_code;
     if (stored && !options->overwrite && !(is_same && options->prefix))
         plan_refuse(&copy->plan, EXIT_PRECONDITION, wanted,
                     "the key exists; --overwrite replaces it");
@@ -82,7 +88,7 @@ static int on_target(void *context, const struct change *wanted, const struct re
     struct change put = *wanted;
     put.revision = stored ? stored->revision : 0;
     put.is_tied = copy->is_move;
-    int exit_code = plan_add(&copy->plan, &put, stored ? stored->value.length : 0, false);
+    exit_code = plan_add(&copy->plan, &put, stored ? stored->value.length : 0, false);
     if (exit_code || !copy->is_move)
         return exit_code;
     struct change removal = {.key = renamed(copy, wanted->key, copy->to, copy->from),

@@ -1,6 +1,8 @@
 #include "repl/commands/functions.h"
 
+#include "common/counter.h"
 #include "common/json_writer.h"
+#include "repl/client/key_ttl.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 #include "repl/commands/keys/delete_prefix.h"
@@ -48,6 +50,15 @@ static int request_for_key(const struct invocation *invocation, struct client_re
         request->condition && request->condition[0])
         return fail_condition(invocation);
     return request_check(invocation, request, result, &error);
+}
+
+/* Begins an object with the key, this value, and the revision in the server's answer. */
+static void begin_json(const struct invocation *invocation, struct bytes value, struct buffer *into)
+{
+    json_begin_object(into, JSON_ALONE);
+    json_add_bytes(into, "key", invocation->words[1].bytes, invocation->words[1].length);
+    json_add_bytes(into, "value", value.bytes, value.length);
+    json_add_raw(into, "revision", bytes_of_text(answer_revision(invocation)));
 }
 
 #define CONDITION_BYTES 48u
@@ -119,26 +130,84 @@ int command_put(const struct invocation *invocation)
     return exit_code ? exit_code : print_ok(invocation);
 }
 
+/* ---- increment ---- */
+
+int command_increment(const struct invocation *invocation)
+{
+    const struct buffer *body = &invocation->session->client.answer.body;
+    const struct word *amount = &invocation->words[2];
+    struct buffer query = {};
+    struct buffer text = {};
+    if (invocation->words_count == 3 && !counter_is_valid(word_bytes(amount)))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "invalid amount: use a whole number " COUNTER_RANGE
+                    ", without a plus sign or leading zeros");
+    url_append_parameter(&query, "increment", invocation->words_count == 3 ? amount->bytes : "1");
+    url_append_parameter(&query, "ttl", invocation->options->ttl);
+    buffer_append(&query, "", 1);
+    int exit_code =
+        request_run(invocation, &(struct client_request){.method = "POST",
+                                                         .path = "/kv?key=",
+                                                         .operand = invocation->words[1],
+                                                         .query = (const char *)query.bytes,
+                                                         .is_write = true});
+    buffer_free(&query);
+    if (exit_code)
+        return exit_code;
+    struct bytes value = {body->bytes,
+                          body->length ? body->length - 1 : 0}; /* without the newline */
+    if (!counter_is_valid(value))
+        return request_fail_malformed(invocation);
+    if (invocation->options->json) {
+        begin_json(invocation, value, &text);
+        json_end_line(&text);
+    } else {
+        buffer_append(&text, body->bytes, body->length);
+    }
+    return print_result(invocation, &text);
+}
+
 /* ---- get, delete ---- */
+
+/* The expiry is asked for before the value, so that a key that expires in between does not look permanent. For
+ * a key that is created in between, it is asked for again. */
+static int get_json(const struct invocation *invocation)
+{
+    struct bytes key = word_bytes(&invocation->words[1]);
+    bool is_current = !invocation->options->at && !invocation->options->stale;
+    struct key_ttl ttl = {KEY_TTL_NONE};
+    struct buffer text = {};
+    int exit_code = is_current ? key_ttl_find(invocation, key, &ttl) : EXIT_CODE_OK;
+    if (!exit_code)
+        exit_code = request_for_key(invocation, &(struct client_request){.method = "GET"});
+    if (exit_code)
+        return exit_code;
+    begin_json(invocation, buffer_bytes(&invocation->session->client.answer.body), &text);
+    if (ttl.kind == KEY_TTL_UNKNOWN)
+        exit_code = key_ttl_find(invocation, key, &ttl);
+    if (ttl.ttl_ms) {
+        json_add_seconds(&text, "ttl_s", ttl.ttl_ms);
+        json_add_seconds(&text, "remaining_s", ttl.remaining_ms);
+    }
+    json_end_line(&text);
+    if (!exit_code)
+        return print_result(invocation, &text);
+    buffer_free(&text);
+    return exit_code;
+}
 
 int command_get(const struct invocation *invocation)
 {
     struct client_request request = {.method = "GET"};
     const struct buffer *body = &invocation->session->client.answer.body;
     struct buffer text = {0};
+    if (invocation->options->json)
+        return get_json(invocation);
     int exit_code = request_for_key(invocation, &request);
     if (exit_code)
         return exit_code;
-    if (invocation->options->json) {
-        json_begin_object(&text, JSON_ALONE);
-        json_add_bytes(&text, "key", invocation->words[1].bytes, invocation->words[1].length);
-        json_add_bytes(&text, "value", body->bytes, body->length);
-        json_add_raw(&text, "revision", bytes_of_text(answer_revision(invocation)));
-        json_end_line(&text);
-    } else {
-        display_append_value(&invocation->session->display, invocation->options->format,
-                             (const char *)body->bytes, body->length, &text);
-    }
+    display_append_value(&invocation->session->display, invocation->options->format,
+                         (const char *)body->bytes, body->length, &text);
     return print_result(invocation, &text);
 }
 

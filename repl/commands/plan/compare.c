@@ -1,5 +1,6 @@
 #include "repl/commands/plan/compare.h"
 
+#include "repl/client/key_ttl.h"
 #include "repl/client/listing.h"
 #include "repl/client/question.h"
 
@@ -40,8 +41,12 @@ int compare_put(struct plan *plan, const struct change *wanted, const struct rec
     if (stored && stored->lease && !wanted->ttl_ms)
         plan_refuse(plan, EXIT_CODE_FAILURE, wanted, COMPARE_EXPIRES);
     put.revision = stored ? stored->revision : 0;
-    bool keeps_lease = stored && wanted->lease && stored->lease == wanted->lease &&
-                       !record_is_own_lease(stored->lease, stored->revision);
+    bool has_lease = stored && wanted->lease && stored->lease == wanted->lease;
+    bool is_own = false;
+    int exit_code = has_lease ? key_ttl_is_own(plan->invocation, stored, &is_own) : EXIT_CODE_OK;
+    if (exit_code)
+        return exit_code;
+    bool keeps_lease = has_lease && !is_own;
     put.lease = keeps_lease ? wanted->lease : 0;
     put.ttl_ms = keeps_lease ? 0 : wanted->ttl_ms;
     return plan_add(plan, &put, stored ? stored->value.length : 0, false);
