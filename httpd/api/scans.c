@@ -13,6 +13,7 @@
 #include "httpd/backend/reads/parts.h"
 #include "httpd/backend/waiting.h"
 #include "httpd/http/reply.h"
+#include "proto/contracts/event_id.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -338,12 +339,24 @@ static void answer_failure(struct request *request, const struct scan *scan)
     }
 }
 
+static struct reply reply_of(struct stream *out, uint64_t revision)
+{
+    const struct node_state *node = &out->request->front->node_state;
+    char text[EVENT_ID_BYTES];
+    struct event_id id = {.tag = event_id_new_tag(node->cluster, node->version_min),
+                          .revision = revision};
+    struct reply reply = read_of(out->request)->is_stale
+                             ? reply_stream_of(out, REPLY_TYPE_LINES, revision)
+                             : reply_stream(out, REPLY_TYPE_LINES);
+    reply_insert_field(&reply, "X-Conure-Event-ID", event_id_format(id, text));
+    return reply;
+}
+
 /* If there is no memory for the first chunk, the scan begins again when there is. */
 static void begin(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
     struct request *request = parts->out.request;
-    const char *type = REPLY_TYPE_LINES;
     bool has_memory = parts->status || budget_reserve(&request->claim, parts->bytes.length, add);
     if (!parts->view || !has_memory)
         views_close(request->front, &read_of(request)->view);
@@ -356,9 +369,7 @@ static void begin(struct parts *parts)
     else if (scan->events)
         parts_answer(parts, scan->events->begin(&parts->out, scan->head.index));
     else
-        parts_answer(parts, read_of(request)->is_stale
-                                ? reply_stream_of(&parts->out, type, scan->head.index)
-                                : reply_stream(&parts->out, type));
+        parts_answer(parts, reply_of(&parts->out, scan->head.index));
 }
 
 /* ---- calls ---- */

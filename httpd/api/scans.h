@@ -11,7 +11,8 @@
  *   {"count":N,"more":BOOL,"next":"...","revision":R}    the last line
  *
  * `next` is null if `more` is false. Bytes that are not valid UTF-8 appear as key_base64,
- * folder_base64, value_base64 and next_base64.
+ * folder_base64, value_base64 and next_base64. The header X-Conure-Event-ID has the id with which a watch
+ * continues after the scan.
  *
  * backend/reads/parts.h explains how the parts ("chunks") are requested. A scan that fits into one chunk needs
  * no view in storaged. If a scan fails or is aborted, its last line is an error (problem.h), and the

@@ -3,25 +3,19 @@
 #include "common/text.h"
 #include "httpd/api/watches.h"
 #include "httpd/backend/auth/access.h"
+#include "proto/contracts/event_id.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Reads R or R.K. */
-static bool read_event_id(const char *text, struct watch *watch)
+static bool read_event_id(const char *text, struct watch_stream *stream)
 {
-    size_t length = strcspn(text, " \t"), revision_bytes = strcspn(text, ". \t");
-    uint64_t revision, ordinal = 0;
-    bool has_ordinal = revision_bytes < length;
-    if (text[length + strspn(text + length, " \t")] ||
-        !text_read_number(text, revision_bytes, &revision) || revision == UINT64_MAX)
+    struct event_id id;
+    if (!event_id_read(text, &id))
         return false;
-    if (has_ordinal &&
-        (!text_read_number(text + revision_bytes + 1, length - revision_bytes - 1, &ordinal) ||
-         !revision || !ordinal || ordinal > UINT32_MAX))
-        return false;
-    watch->from = has_ordinal ? revision : revision + 1;
-    watch->skip = (uint32_t)ordinal;
+    stream->tag = id.tag;
+    stream->watcher.watch.from = id.ordinal ? id.revision : id.revision + 1;
+    stream->watcher.watch.skip = id.ordinal;
     return true;
 }
 
@@ -105,7 +99,7 @@ static int read_from(const struct request *request, struct watch_stream *stream,
         status = read_initial(&request->uri, stream, problem);
     if (status)
         return status;
-    if (id && !read_event_id(id, watch))
+    if (id && !read_event_id(id, stream))
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "invalid Last-Event-ID header: it must be the id of an event");
     if (stream->initial && watch->from == 1 && !watch->skip)

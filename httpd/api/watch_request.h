@@ -31,6 +31,7 @@ struct watch_stream {
     uint64_t revision_min;  /* "now" is not before it (invariant 21) */
     uint64_t first_applied; /* the node's revision when the answer began */
     uint64_t last_id;       /* the revision after which the client would continue */
+    uint64_t tag;           /* in the client's last id (event_id.h); 0: none */
     struct loop_timer beat_timer;
     unsigned beat_ms;
     bool needs_beat;

@@ -6,7 +6,8 @@
  *
  * A client that sends the id of an event as Last-Event-ID continues after this event. If a
  * transaction changed several keys that the client watches, all events except the last one have an
- * id of the form R.K, where K is the position of the change in the transaction.
+ * id of the form R.K, where K is the position of the change in the transaction. Ids also have a tag that
+ * names the cluster (event_id.h). A client without such an id gets one as soon as it has all changes.
  *
  * After some time without an event, which it can shorten with X-Conure-Heartbeat, the client gets a
  * comment. If other keys have changed in the meantime, it also gets an id without an event, so that
@@ -20,8 +21,8 @@
  * The id 0 replaces any earlier one, so a client that has only some of the keys gets all of them again.
  * So does one whose id is no longer in the history. Any other id resumes the watch.
  *
- * If the id is above the node's revision, the node first catches up with the leader (refresh.h). An id
- * that is still above it comes from another cluster, and counts as missing in the history.
+ * An id of another cluster counts as missing in the history. It has another tag, or it is still above the
+ * node's revision after the node has caught up with the leader (refresh.h).
  *
  * Every node answers from its own data. Each client uses the memory of one chunk of changes; the
  * next chunk is requested when the client has received it.

@@ -3,15 +3,15 @@
 #pragma once
 
 #include "common/buffer.h"
+#include "proto/contracts/event_id.h"
 
 #include <stdbool.h>
 
-#define EVENT_ID_BYTES_MAX 48u
 #define EVENT_ID_HEADER "Last-Event-ID: "
 
 /* An event without data only carries an id, or is a heartbeat. */
 struct event {
-    char id[EVENT_ID_BYTES_MAX], type[16];
+    char id[EVENT_ID_BYTES], type[16];
     struct buffer data;
 };
 
@@ -20,7 +20,7 @@ struct events {
     bool (*on_event)(void *context, struct event *event);
     void *context;
     /* Set here. */
-    char header[sizeof(EVENT_ID_HEADER) + EVENT_ID_BYTES_MAX]; /* for the next request, or "" */
+    char header[sizeof(EVENT_ID_HEADER) + EVENT_ID_BYTES]; /* for the next request, or "" */
     char reason[256];   /* why the server has ended the response, or "" */
     struct event event; /* that is being read */
 };

@@ -3,6 +3,7 @@
 
 #include "common/buffer.h"
 #include "common/error.h"
+#include "proto/contracts/event_id.h"
 #include "repl/client/limits.h"
 #include "repl/client/outcome.h"
 #include "repl/client/url.h"
@@ -67,6 +68,7 @@ struct exchange_answer {
     struct buffer body;
     char location[REPL_URL_BYTES_MAX]; /* of a redirect; "" if there is none */
     char revision[32];                 /* from ETag; "" if there is none */
+    char event_id[EVENT_ID_BYTES];     /* where a watch continues after a list, or "" */
     bool
         is_silent; /* there is no answer, because the shell has stopped waiting before the timeout */
     bool is_absent; /* there is none, because nothing listens at the address */

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/progress.h"
+#include "repl/client/events.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/listing.h"
 
@@ -65,7 +66,7 @@ bool follower_pause(struct follower *follower)
 }
 
 struct news {
-    uint64_t revision; /* of the last id */
+    struct event_id id; /* of the last event */
     bool is_endless;   /* the request is cancelled at the first event */
     bool has_event;
     unsigned
@@ -80,26 +81,28 @@ static bool news_on_line(void *context, char *line, size_t length)
         return news->requests == 1;
     line[length] = '\0';
     if (!strncmp(line, "id: ", 4))
-        news->revision = strtoull(line + 4, NULL, 10);
+        (void)event_id_read(line + 4, &news->id);
     news->has_event = news->has_event || !strncmp(line, "event: ", 7);
     return !news->has_event || !news->is_endless;
 }
 
-/* Returns whether there was an event after news->revision. */
+/* Returns whether there was an event after news->id. */
 static bool watch(const struct follower *follower, struct news *news)
 {
-    char query[96];
+    char id[EVENT_ID_BYTES], header[sizeof(EVENT_ID_HEADER) + EVENT_ID_BYTES];
     struct error error = {""};
     struct lines lines = {.on_line = news_on_line, .context = news};
     struct client_request request = {.method = "GET",
                                      .path = "/watch?prefix=",
                                      .operand = prefix_of(follower),
-                                     .query = query,
+                                     .query = news->is_endless ? "&keys_only=true"
+                                                               : "&keys_only=true&until=now",
+                                     .header = header,
                                      .is_watch = true,
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
-    snprintf(query, sizeof(query), "&keys_only=true&from=%" PRIu64 "%s", news->revision + 1,
-             news->is_endless ? "" : "&until=now");
+    news->id.ordinal = 0; /* one event of a transaction is enough */
+    snprintf(header, sizeof(header), EVENT_ID_HEADER "%s", event_id_format(news->id, id));
     news->has_event = false;
     news->requests = 0;
     (void)request_send(follower->invocation, &request, &error);
@@ -111,7 +114,8 @@ static bool watch(const struct follower *follower, struct news *news)
 static void wait_for_changes(struct follower *follower)
 {
     const struct invocation *invocation = follower->invocation;
-    struct news news = {.revision = follower->revision, .is_endless = true};
+    struct news news = {.id = {.tag = follower->tag, .revision = follower->revision},
+                        .is_endless = true};
     uint64_t began_ms = clock_monotonic_ms();
     if (watch(follower, &news) || clock_monotonic_ms() > began_ms + REPL_FOLLOW_PAUSE_MS_MAX)
         follower->pause_ms = 0;
@@ -131,14 +135,14 @@ static void wait_for_changes(struct follower *follower)
 /* ---- listing ---- */
 
 /* A cluster that has lost its data must not empty the folders of its clients. */
-static bool is_lost(struct follower *follower, uint64_t keys, uint64_t revision)
+static bool is_lost(struct follower *follower, uint64_t keys, uint64_t revision, uint64_t tag)
 {
-    if (!keys && revision < follower->revision && !follower->is_replaced)
-        (void)FAIL(follower->invocation, 0,
-                   "the cluster went back from revision %" PRIu64 " to %" PRIu64
-                   " and has none of the keys; waiting for keys",
-                   follower->revision, revision);
-    follower->is_replaced = !keys && (follower->is_replaced || revision < follower->revision);
+    bool is_other = revision < follower->revision || (tag && follower->tag && tag != follower->tag);
+    if (!keys && is_other && !follower->is_replaced)
+        (void)FAIL(
+            follower->invocation, 0,
+            "the cluster was replaced, and the new one has none of the keys; waiting for keys");
+    follower->is_replaced = !keys && (follower->is_replaced || is_other);
     return follower->is_replaced;
 }
 
@@ -150,7 +154,7 @@ static bool take(struct follower *follower, const struct listing *listing, struc
     bool is_new = !follower->has_state ||
                   bytes_compare((struct bytes){pairs->bytes, pairs->length},
                                 (struct bytes){follower->pairs.bytes, follower->pairs.length});
-    if (is_lost(follower, keys, revision) || !is_new) {
+    if (is_lost(follower, keys, revision, listing->tag) || !is_new) {
         is_new = false;
         buffer_free(pairs);
     } else {
@@ -159,6 +163,7 @@ static bool take(struct follower *follower, const struct listing *listing, struc
         follower->keys = keys;
     }
     follower->revision = revision;
+    follower->tag = listing->tag;
     follower->has_state = true;
     follower->has_changed = is_new;
     return is_new || follower->needs_repeat;

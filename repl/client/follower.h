@@ -2,7 +2,8 @@
  *
  * A state always comes from a list. The watch only tells when to list again: after a change, and
  * whenever it ends. So half a revision, trimmed history, a failover and a restored or replaced
- * cluster need no code of their own. The price is one list for each group of changes.
+ * cluster need no code of their own: the watch names the list's cluster, so that another one refuses it.
+ * The price is one list for each group of changes.
  *
  * Consul stores a folder as an empty key that ends with a slash. Such keys are not part of a state. */
 #pragma once
@@ -27,9 +28,10 @@ struct follower {
     /* Set here. */
     struct buffer pairs; /* read them with follower_read */
     uint64_t keys, revision;
+    uint64_t tag; /* of the cluster that the revision belongs to (event_id.h); 0: unknown */
     bool has_state;
     bool has_changed;  /* the last state is not a repetition */
-    bool is_replaced;  /* the revision went back, and the prefix has been empty since */
+    bool is_replaced;  /* by another cluster, and the prefix has been empty since */
     uint64_t pause_ms; /* before the next attempt */
 };
 

@@ -73,7 +73,8 @@ static bool is_to_be_repeated(struct listing *listing, enum client_result result
 
 static int request_page(struct listing *listing)
 {
-    const struct buffer *body = &listing->invocation->session->client.answer.body;
+    const struct exchange_answer *answer = &listing->invocation->session->client.answer;
+    const struct buffer *body = &answer->body;
     struct error error = {""};
     struct buffer query = {};
     struct client_request request;
@@ -95,8 +96,11 @@ static int request_page(struct listing *listing)
     buffer_free(&query);
     listing->page.length = listing->next = 0;
     buffer_append(&listing->page, body->bytes, body->length);
-    if (!listing->first_revision)
+    if (!listing->first_revision) {
+        struct event_id id;
         listing->first_revision = revision_of_page(body);
+        listing->tag = event_id_read(answer->event_id, &id) ? id.tag : 0;
+    }
     listing->page_begin = listing->keys;
     listing->is_in_page = true;
     return exit_code;

@@ -26,6 +26,7 @@ struct listing {
     uint64_t keys;           /* so far */
     char revision[24];       /* of the last page */
     uint64_t first_revision; /* of the first page, as soon as that has arrived */
+    uint64_t tag;            /* of that page's cluster (event_id.h); 0: unknown */
     uint64_t seeks;          /* calls of listing_seek during this page */
     uint64_t page_keys;      /* largest number of keys to request at once */
     uint64_t page_begin;     /* `keys` when the page began */

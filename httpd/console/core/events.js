@@ -7,6 +7,9 @@ import {readableParts} from './scope.js';
 const UNAVAILABLE = ': unavailable: '; // the last line if the node no longer learns of changes
 const FIRST_PART = 16; // revisions; each of them may have a thousand changes
 
+/** The id of an event may begin with the tag of its cluster (proto/contracts/event_id.h). */
+export const revisionOf = id => Number(id.length > 20 ? id.slice(12) : id);
+
 /* The key and the values are decoded when they are needed: of thousands of changes, people see the last ones. */
 function changeOf(kind, data) {
   const hasValue = record => 'value' in record || 'value_base64' in record;
@@ -43,7 +46,7 @@ async function readWatch(query, fn, {signal} = {}) {
     } else if (line.startsWith(UNAVAILABLE)) {
       throw new Problem(503, line.slice(UNAVAILABLE.length));
     } else if (!line && id) {
-      reached = Number(id); // an id without an event
+      reached = revisionOf(id); // an id without an event
     }
   }
   if (!reached)

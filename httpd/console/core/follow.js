@@ -3,6 +3,7 @@
 
 import {send, textLines, writes} from './api.js';
 import {keyOf} from './bytes.js';
+import {revisionOf} from './events.js';
 import {DONE, every} from './live.js';
 import {readableParts} from './scope.js';
 
@@ -11,36 +12,41 @@ const CHANGES_MAX = 500; // beyond this, reading the view again is cheaper than 
 
 /** @typedef {{prefix?: string, key?: string, event?: string}} Where */
 
-/** The keys that have changed after a revision, or null if any may have, and the revision of the node.
+/** The keys that have changed after the id of an event, or null if any may have, and the id to continue with.
  * @param {Where} where
- * @param {number} after 0: unknown
- * @returns {Promise<{keys: string[] | null, revision: number}>} */
+ * @param {string} after empty: unknown
+ * @returns {Promise<{keys: string[] | null, id: string}>} */
 async function changedKeys(where, after) {
-  const query = {...where, from: after ? after + 1 : null, until: 'now', keys_only: true};
-  const response = await send('GET', '/watch', {query});
-  const revision = Number(response.headers.get('X-Conure-Applied-Index')), keys = [];
-  let isComplete = false;
+  const query = {...where, until: 'now', keys_only: true}, keys = [];
+  const response = await send('GET', '/watch', {query, headers: after ? {'Last-Event-ID': after} : {}}).catch(error => {
+    if (!after || error.status !== 410) // the history was trimmed, or the node belongs to another cluster
+      throw error;
+  });
+  if (!response)
+    return changedKeys(where, '');
+  const isBehind = Number(response.headers.get('X-Conure-Applied-Index')) < revisionOf(after);
+  let id = '';
   for await (const line of textLines(response)) {
-    if (revision < after || keys.length > CHANGES_MAX || line === 'event: gone') // a restored node has older revisions
-      return {keys: null, revision};
+    if (isBehind || keys.length > CHANGES_MAX || line === 'event: gone')
+      return changedKeys(where, '');
     if (line.startsWith('data: '))
       keys.push(keyOf(JSON.parse(line.slice(6))));
     if (line)
-      isComplete = line === `id: ${revision}`;
+      id = line.startsWith('id: ') ? line.slice(4) : ''; // only a complete response ends with an id
   }
-  return {keys: after && isComplete ? keys : null, revision};
+  return {keys: after && id ? keys : null, id};
 }
 
-/** The same for all that the token may read of them. The revision is the earliest one, so no change is missed.
+/** The same for all that the token may read of them. The id is the earliest one, so no change is missed.
  * @param {Where} where
- * @param {number} after */
+ * @param {string} after */
 async function changedReadableKeys(where, after) {
   if (where.prefix === undefined)
     return changedKeys(where, after);
   const parts = [];
   for (const prefix of await readableParts(where.prefix))
     parts.push(await changedKeys({...where, prefix}, after));
-  return {keys: parts.every(({keys}) => keys) ? parts.flatMap(({keys}) => keys ?? []) : null, revision: parts[0].revision};
+  return {keys: parts.every(({keys}) => keys) ? parts.flatMap(({keys}) => keys ?? []) : null, id: parts[0].id};
 }
 
 /** Calls refresh(touches) now, and after the keys of `where` have changed, until the returned function is called.
@@ -49,7 +55,7 @@ async function changedReadableKeys(where, after) {
  * @param {Where} where
  * @param {(touches: (prefix: string) => boolean) => unknown} refresh */
 export function follow(where, refresh) {
-  let reached = 0, isShown = false, isEnded = false;
+  let reached = '', isShown = false, isEnded = false;
   /** @param {string[] | null} keys */
   const show = async keys => {
     if (!isEnded)
@@ -67,7 +73,7 @@ export function follow(where, refresh) {
       return DONE;
     if (changed.keys?.length !== 0)
       await show(changed.keys);
-    reached = changed.revision;
+    reached = changed.id;
   }, writes);
   return () => {
     isEnded = true;

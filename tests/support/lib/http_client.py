@@ -70,3 +70,8 @@ def refuses_connections(address):
     except ConnectionError as error:
         return isinstance(error, ConnectionRefusedError)
     return False
+
+
+def untagged(event_id: str) -> str:
+    """The id of a watch's event without the tag of its cluster, such as 12 or 12.3."""
+    return event_id[12:-1].lstrip("0") + event_id[-1] if len(event_id.partition(".")[0]) > 20 else event_id

@@ -15,7 +15,7 @@ import threading
 import unittest
 
 from support.lib.cluster import Cluster
-from support.lib.http_client import bearer, connect, exchange, request
+from support.lib.http_client import bearer, connect, exchange, request, untagged
 from support.lib.node import STABLE_LEADER, Node
 from support.lib.testing import run_tests
 
@@ -31,7 +31,7 @@ def events_of(response):
         fields[name] = value
         if line == b"\n":
             if "event" in fields:
-                yield fields.get("id"), fields["event"], json.loads(fields["data"])
+                yield fields.get("id") and untagged(fields["id"]), fields["event"], json.loads(fields["data"])
             fields = {}
 
 

@@ -21,7 +21,7 @@ import grpc
 from support.lib.cluster import Cluster
 from support.lib.etcd_clients import Grpc
 from support.lib.etcd_messages import TYPES
-from support.lib.http_client import refuses_connections, request
+from support.lib.http_client import refuses_connections, request, untagged
 from support.lib.node import Node, output_of
 from support.lib.process import Process, frozen
 from support.lib.testing import run_tests
@@ -171,7 +171,8 @@ class Daemons(Base):
             with self.assertRaisesRegex(grpc.RpcError, "server stopped"):
                 for later in responses:  # after an election
                     self.assertGreater(later.header.revision, revision)
-            self.assertGreaterEqual(int(events.read().rpartition(b"id: ")[2].split()[0]), revision)
+            last_id = events.read().decode().rpartition("id: ")[2].split()[0]
+            self.assertGreaterEqual(int(untagged(last_id)), revision)
 
     def test_quorum_loss(self) -> None:
         """Silent members may be behind a partition. Members that refuse connections are down."""

@@ -1,6 +1,7 @@
 /* GET /watch on a single node: a slow reader, restarts, and a change of its cluster. */
 #include "tests/unit/unit.h"
 
+#include "proto/contracts/event_id.h"
 #include "tests/support/harness/client.h"
 #include "tests/support/harness/node.h"
 #include "tests/support/harness/raw.h"
@@ -86,10 +87,10 @@ static int open_watch(const struct node *node, const char *query, const char *la
     return fd;
 }
 
-/* The next events have exactly these ids. */
+/* The next events have exactly these ids, apart from their tags. */
 static void expect_ids(int fd, const char *expected)
 {
-    char ids[256] = "", line[1024];
+    char ids[256] = "", line[1024], untagged[EVENT_ID_BYTES] = "";
     size_t length = 0;
     while (strlen(ids) < strlen(expected)) {
         char byte;
@@ -101,8 +102,14 @@ static void expect_ids(int fd, const char *expected)
         line[length - 1] = '\0';
         length = 0;
         ck_assert_msg(strncmp(line, "HTTP/", 5) != 0 || strstr(line, " 200 "), "%s", line);
-        if (!strncmp(line, "id: ", 4))
-            snprintf(ids + strlen(ids), sizeof(ids) - strlen(ids), "%.40s ", line + 4);
+        if (!strncmp(line, "id: ", 4)) {
+            struct event_id id;
+            ck_assert(event_id_read(line + 4, &id) && id.tag);
+            id.tag = 0;
+            event_id_format(id, untagged);
+        } else if (!strncmp(line, "event: ", 7)) {
+            snprintf(ids + strlen(ids), sizeof(ids) - strlen(ids), "%s ", untagged);
+        }
     }
     ck_assert_str_eq(ids, expected);
 }

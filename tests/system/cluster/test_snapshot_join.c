@@ -120,7 +120,7 @@ static void expect_watch_from(struct cluster *cluster, const char *revision)
     snprintf(text, sizeof(text), "GET /watch?from=%s HTTP/1.1\r\nHost: localhost\r\n\r\n",
              revision);
     raw_send(fd, text);
-    snprintf(event, sizeof(event), "\nid: %s\nevent: put\n", revision);
+    snprintf(event, sizeof(event), "%09llu\nevent: put\n", strtoull(revision, nullptr, 10));
     while (!strstr(text, event)) {
         ssize_t taken = recv(fd, text + length, sizeof(text) - 1 - length, 0);
         CLUSTER_CHECK(cluster, taken > 0);

@@ -9,6 +9,7 @@ import grpc
 
 from client import Client, header_of, range_of, record_of
 from history import Event, Record, Response, digest
+from support.lib.http_client import untagged
 
 
 class Stream:
@@ -107,14 +108,14 @@ class NativeStream(Stream):
         if name in ("put", "delete"):
             key, previous = data["key"].encode(), data.get("previous")
             event = Event(native_record(key, data), previous and native_record(key, previous))
-            revision, _, ordinal = fields["id"].partition(".")
+            revision, _, ordinal = untagged(fields["id"]).partition(".")
             self.add(self.watch, "fragment" if ordinal else "events", int(revision), [event])
         elif name == "gone":
             self.add(self.watch, "compacted", data["oldest_revision"])
         elif block.startswith(": unavailable: "):
             self.reason = block
         elif "id" in fields:
-            self.add(self.watch, "progress" if self.watch.first() else "created", int(self.last_id))
+            self.add(self.watch, "progress" if self.watch.first() else "created", int(untagged(self.last_id)))
 
     async def read(self, reader):
         status, rest = (await reader.readuntil(b"\r\n\r\n")).split()[1], b""

@@ -1,6 +1,7 @@
 /* A watch must deliver the ledger's changes once and in order, through any number of nodes (invariants 15 to 19). */
 #include "tests/search/cluster/clients/watches.h"
 
+#include "proto/contracts/event_id.h"
 #include "tests/search/cluster/ledger.h"
 
 #include <stdio.h>
@@ -77,14 +78,16 @@ static void take_server_sent_event(struct watcher *watch, const char *text)
     const char *data = strstr(text, "data: ");
     cJSON *change = cJSON_Parse(data ? data + strlen("data: ") : "");
     char id[sizeof(watch->id)];
-    bool has_id = sscanf(text, "id: %31s", id) == 1;
+    bool has_id = sscanf(text, "id: %47s", id) == 1;
+    struct event_id position = {};
+    REQUIRE(!has_id || event_id_read(id, &position), "%s gets the id %s", watch->client->name, id);
     if (strstr(text, "event: gone"))
         on_gone(watch);
     else if (change)
         on_event(watch, number_of(change, "revision"), strstr(text, "event: put"),
                  json_get_text(change, "key"), json_get_text(change, "value"));
-    if (has_id && !strchr(id, '.')) /* otherwise it lies within a transaction */
-        on_progress(watch, strtoull(id, NULL, 10));
+    if (has_id && !position.ordinal) /* otherwise it lies within a transaction */
+        on_progress(watch, position.revision);
     if (has_id)
         strcpy(watch->id, id);
     cJSON_Delete(change);

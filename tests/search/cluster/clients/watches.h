@@ -17,7 +17,7 @@ struct watcher {
     bool skips_puts, skips_deletes;
     uint64_t revision; /* all changes up to it have arrived */
     size_t position;   /* in the ledger, of the first change that has not */
-    char id[32];       /* the last one of the HTTP API */
+    char id[48];       /* the last one of the HTTP API */
 };
 
 /* It has a random range, and may begin in the past. */
