@@ -1,15 +1,21 @@
 """A client for ConureDB. It needs Python 3.10 and requests. deploy/docs/clients.md is its manual.
 
 Keys and values are strings, stored as UTF-8. Other bytes appear as lone surrogates ("surrogateescape"), so they
-survive a round trip. Times are in seconds. Threads and forked processes may share a Client.
+survive a round trip. Times are in seconds. Threads and forked processes may share a Client, and the tasks of
+asyncio an AsyncClient.
+
+The logic of both clients is written once, as coroutines that wait only through a runtime. The runtime of Client blocks
+the thread instead of suspending the coroutine, so Client runs each coroutine in one step, without an event loop.
 
 The source of this file is deploy/clients/conuredb.py. SPDX-License-Identifier: MIT
 """
 import _thread
+import asyncio
 import base64
 import collections
 import contextlib
 import functools
+import inspect
 import json
 import logging
 import math
@@ -19,23 +25,30 @@ import queue
 import random
 import re
 import socket
+import ssl
 import sys
 import threading
 import time
 import types
 import urllib.parse
 import uuid
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar
+from collections.abc import (AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Iterator, Mapping,
+                             Sequence)
+from typing import Any, Generic, NamedTuple, ParamSpec, TypeVar
 
 import requests
 import urllib3  # a dependency of requests
 
-__all__ = ["Cache", "Client", "Conflict", "Entry", "Error", "Lease", "Lock", "LockLost", "Page", "TxnResult",
-           "Unavailable", "Watch", "to_bytes"]
+__all__ = ["AsyncCache", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncWatch", "Cache", "Client", "Conflict", "Entry",
+           "Error", "Lease", "Lock", "LockLost", "Page", "TxnResult", "Unavailable", "Watch", "to_bytes"]
 
 Changes = dict[str, str | None]  # None: the key was deleted
+_Job = Callable[..., Coroutine[Any, Any, object]]
+_P = ParamSpec("_P")
 _T = TypeVar("_T")
+_Closable = TypeVar("_Closable", bound="AsyncCache | AsyncLease")
+_SomeLease = TypeVar("_SomeLease", bound="_Lease")
+_SomeLock = TypeVar("_SomeLock", bound="_Lock")
 
 _HEARTBEAT_S = 2  # of an idle watch; after two missed ones, the node has failed
 _LOCK_POLL_S = 6  # a waiter then checks its node; longer than a node takes to reject a write
@@ -153,24 +166,27 @@ def _is_refusal(status: int) -> bool:
     return 400 <= status < 500 and status != 429
 
 
-def _events(chunks: Iterable[bytes]) -> Iterator[dict[str, str]]:
+class _Events:
     """Parses server-sent events. The lines are split as bytes, because text would also be split at U+2028."""
-    event: dict[str, str] = {}
-    pieces: list[bytes] = []  # of the line that has begun
-    for chunk in chunks:
+
+    def __init__(self) -> None:
+        self._event: dict[str, str] = {}
+        self._pieces: list[bytes] = []  # of the line that has begun
+
+    def parse(self, chunk: bytes) -> Iterator[dict[str, str]]:
         *line_ends, rest = chunk.split(b"\n")
         for line_end in line_ends:
-            line, pieces = b"".join([*pieces, line_end]).decode(errors="replace"), []
+            line, self._pieces = b"".join([*self._pieces, line_end]).decode(errors="replace"), []
             if line:
                 name, _, value = line.partition(": ")
-                event[name] = value
+                self._event[name] = value
             else:
-                yield event
-                event = {}
-        pieces.append(rest)
+                yield self._event
+                self._event = {}
+        self._pieces.append(rest)
 
 
-# ---- time limits and connections ----
+# ---- time limits ----
 
 class _Deadline:
     """An attempt that is cut short costs a connection. So none begins in the last moment, or a queue of calls that
@@ -186,6 +202,45 @@ class _Deadline:
         return self.end - time.monotonic()
 
 
+# ---- the runtime of Client: threads and requests ----
+
+def _run(coroutine: Coroutine[Any, Any, _T]) -> _T:
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        result: _T = end.value
+        return result
+    raise AssertionError("a coroutine of Client has waited for an event loop")
+
+
+def _blocking(function: Callable[_P, Coroutine[Any, Any, _T]]) -> Callable[_P, _T]:
+    """Makes a method of Client from a coroutine function."""
+    def method(*arguments: _P.args, **options: _P.kwargs) -> _T:
+        return _run(function(*arguments, **options))
+    # With functools.wraps, unittest.mock would find the coroutine function, and mock the method as one.
+    method.__name__ = method.__qualname__ = function.__name__
+    method.__doc__, method.__dict__["__signature__"] = function.__doc__, inspect.signature(function)
+    return method
+
+
+class _Latch:
+    """Like an Event, but a signal handler can set it while its own thread is in `set` or `wait`."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._tokens: queue.SimpleQueue[None] = queue.SimpleQueue()
+
+    def set(self) -> None:
+        self.is_set = True
+        self._tokens.put(None)
+
+    async def wait(self, timeout: float | None) -> bool:
+        if not self.is_set:
+            with contextlib.suppress(queue.Empty):
+                self._tokens.put(self._tokens.get(timeout=timeout and max(timeout, 0)))  # for the next thread
+        return self.is_set
+
+
 def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterator[bytes]:
     """Reads the body. `timeout` gives the silence that is allowed before the next chunk."""
     chunks = response.iter_content(8192)  # a slow link overruns a deadline by one chunk
@@ -198,6 +253,331 @@ def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterat
         yield chunk
     raise requests.Timeout("timed out while reading the response")
 
+
+class _Body:
+    """The response of a watch."""
+
+    def __init__(self, response: requests.Response) -> None:
+        self._response, self._descriptor, self._timeout = response, response.raw.fileno(), 0.0
+        self._socket = socket.fromfd(self._descriptor, socket.AF_INET, socket.SOCK_STREAM)
+        self._chunks = _chunks(response, lambda: self._timeout)
+
+    async def read(self, timeout: float) -> bytes:
+        self._timeout = timeout
+        return next(self._chunks, b"")
+
+    def hang_up(self) -> None:
+        """Wakes the thread that reads. A forked process that has a copy of the socket cannot keep it open."""
+        with contextlib.suppress(OSError):
+            self._socket.shutdown(socket.SHUT_RDWR)
+
+    def free(self) -> None:
+        self._socket.close()
+        self._response.close()
+
+    def disown(self) -> None:
+        """Under gevent, the parent's reader also runs in a forked process, where it would take the parent's data."""
+        with contextlib.suppress(OSError), socket.socket() as unconnected:
+            if os.path.sameopenfile(self._socket.fileno(), self._descriptor):
+                os.dup2(unconnected.fileno(), self._descriptor, inheritable=False)
+
+
+class _Session:
+    """The connections of one process."""
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._session = self._new_session()
+
+    async def send(self, method: str, url: str, timeout: float, limit: _Deadline, **options: Any) -> requests.Response:
+        if (left := limit.left()) <= 0:
+            raise requests.ConnectTimeout("timed out")
+        timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
+        settings: dict[str, Any] = options | {"timeout": timeouts, "stream": True, "allow_redirects": False}
+        session = self._session
+        try:
+            response = session.request(method, url, **settings)
+            if not (options.get("stream") and response.status_code == 200):
+                with response:
+                    response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
+            return response
+        finally:
+            if session is not self._session:
+                session.close()
+
+    def hang_up(self, is_idle: bool) -> None:
+        """A signal handler may have interrupted a request that holds a lock of urllib3. So the requests that are in
+        progress close their session themselves."""
+        old, self._session = self._session, self._new_session()
+        if is_idle:
+            old.close()
+
+    def _new_session(self) -> requests.Session:
+        session = requests.Session()
+        for scheme in "http://", "https://":
+            session.mount(scheme, requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=self._size))
+        return session
+
+
+class _Threads:
+    Latch, Pool = _Latch, _Session
+
+    def per_owner(self, create: Callable[[], _T]) -> "_PerProcess[_T]":
+        return _PerProcess(create)
+
+    async def sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+
+    def spawn(self, job: _Job, *arguments: Any) -> None:
+        """A program can join only a Thread. But under gevent, its start would run all greenlets during a fork."""
+        if isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
+            threading.Thread(target=lambda: _run(job(*arguments)), name="conuredb", daemon=True).start()
+        else:
+            _thread.start_new_thread(lambda: _run(job(*arguments)), ())
+
+    async def result(self, value: Any) -> Any:
+        """Takes what a callback or a public method has returned."""
+        return value
+
+    async def next(self, watch: Any) -> Changes | None:
+        return next(watch, None)
+
+    def body(self, response: requests.Response) -> _Body:
+        return _Body(response)
+
+
+# ---- the runtime of AsyncClient: tasks and the streams of asyncio ----
+
+class _AsyncLatch:
+    def __init__(self) -> None:
+        self.is_set = False
+        self._future = asyncio.get_running_loop().create_future()
+
+    def set(self) -> None:
+        self.is_set = True
+        self._future.cancel()
+
+    async def wait(self, timeout: float | None) -> bool:
+        if not self.is_set:
+            await asyncio.wait([self._future], timeout=timeout)
+        return self.is_set
+
+
+class _NotConnected(requests.ConnectionError):
+    """The request was not sent."""
+
+
+@functools.lru_cache(8)
+def _tls_context(ca: str, cert: tuple[str, str] | None, *_times: float) -> ssl.SSLContext:
+    """The files' modification times are part of the cache's key, so new connections use renewed certificates."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(*(None, ca) if os.path.isdir(ca) else (ca, None))
+    if cert:
+        context.load_cert_chain(*cert)
+    return context
+
+
+class _Link:
+    """One HTTP/1.1 connection. It raises the exceptions of requests, so that a call judges both runtimes alike."""
+
+    def __init__(self) -> None:
+        self._loop, self._pid, self._reader = asyncio.get_running_loop(), os.getpid(), asyncio.StreamReader()
+        self._protocol = asyncio.StreamReaderProtocol(self._reader)
+        self._transport: Any = None
+        self._left: float = 0  # bytes of the body, or of its current chunk
+        self._is_chunked = self._stays_open = False
+
+    async def connect(self, origin: str, context: ssl.SSLContext | None, timeout: float) -> None:
+        async def connect() -> None:
+            self._transport, _ = await self._loop.create_connection(
+                lambda: self._protocol, url.hostname or "", url.port or (443 if context else 80), ssl=context)
+        url, task = urllib.parse.urlsplit(origin), self._loop.create_task(connect())
+        try:
+            await asyncio.wait([task], timeout=timeout)  # before Python 3.12, wait_for can lose a cancellation
+        finally:
+            error = TimeoutError("timed out") if task.cancel() else task.exception()
+        if error:
+            kind = requests.exceptions.SSLError if isinstance(error, ssl.SSLError) else _NotConnected
+            raise kind(f"cannot connect: {error!r}") from error
+
+    async def ask(self, request: bytes, timeout: float) -> requests.Response:
+        """Returns the response without its body."""
+        self._transport.write(request)
+        return await self._within(timeout, self._read_head, request.startswith(b"HEAD "))
+
+    async def read(self, timeout: float) -> bytes:
+        """The result is empty at the end of the body."""
+        return await self._within(timeout, self._read_piece) if self._left or self._is_chunked else b""
+
+    def is_reusable(self) -> bool:
+        reader = self._reader
+        return self._stays_open and not (reader.at_eof() or reader.exception() or self._transport.is_closing())
+
+    def hang_up(self) -> None:
+        if self._transport and not self._loop.is_closed() and self._pid == os.getpid():
+            self._transport.abort()
+
+    __del__ = hang_up  # the event loop would keep the socket of a client that the program has dropped
+
+    def free(self) -> None:
+        """The event loop closes the socket after `hang_up`."""
+
+    def disown(self) -> None:
+        """The parent's event loop does not run in a forked process."""
+
+    async def _within(self, timeout: float, read: Callable[..., Awaitable[_T]], *arguments: Any) -> _T:
+        if timeout <= 0:
+            raise requests.Timeout("timed out")
+        timer = self._loop.call_later(timeout, self._reader.set_exception, TimeoutError("timed out"))
+        try:
+            return await read(*arguments)
+        except (OSError, EOFError, ValueError, asyncio.LimitOverrunError) as error:
+            kind = requests.exceptions.SSLError if isinstance(error, ssl.SSLError) else requests.ConnectionError
+            raise kind(f"no complete response: {error!r}") from error
+        finally:
+            timer.cancel()
+
+    async def _read_head(self, has_no_body: bool) -> requests.Response:
+        first, *fields = (await self._reader.readuntil(b"\r\n\r\n"))[:-4].decode("latin-1").split("\r\n")
+        response, (version, status, *_) = requests.Response(), first.split(" ")
+        response.status_code, response.encoding, response.raw, headers = int(status), "utf-8", self, response.headers
+        for name, _, value in (field.partition(":") for field in fields):
+            headers[name] = value.strip()
+        has_no_body |= response.status_code in (204, 304)
+        self._is_chunked = not has_no_body and "Transfer-Encoding" in headers
+        self._left = 0 if has_no_body or self._is_chunked else float(headers.get("Content-Length", math.inf))
+        self._stays_open = version == "HTTP/1.1" and headers.get("Connection", "").lower() != "close"
+        return response
+
+    async def _read_piece(self) -> bytes:
+        if not self._left:
+            self._left = int((await self._reader.readuntil(b"\r\n")).partition(b";")[0], 16)
+        if not self._left:  # this is the last chunk, which trailers may follow
+            while await self._reader.readuntil(b"\r\n") != b"\r\n":
+                pass
+            self._is_chunked = False
+            return b""
+        piece = await self._reader.read(int(min(self._left, 2**16)))
+        if not piece and self._left < math.inf:
+            raise EOFError("the connection was closed")
+        self._left -= len(piece)
+        if self._is_chunked and not self._left:
+            await self._reader.readexactly(2)
+        return piece
+
+
+class _Links:
+    """The idle connections of one event loop. requests only encodes the request, and holds the response."""
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._idle = collections.defaultdict[str, list[_Link]](list)
+
+    async def send(self, method: str, url: str, timeout: float, limit: _Deadline, *, verify: str | bool,
+                   cert: tuple[str, str] | None, stream: bool = False, **options: Any) -> requests.Response:
+        if limit.left() <= 0:
+            raise _NotConnected("timed out")
+        origin, request = self._encode(method, url, **options)
+        link = self._take(origin)
+        try:
+            if not link.is_reusable():
+                context = self._context(verify, cert) if origin.startswith("https") else None
+                await link.connect(origin, context, min(timeout, limit.left()))
+            response = await link.ask(request, min(timeout, limit.left()))
+            response.url, pieces = url, []
+            if stream and response.status_code == 200:
+                return response
+            while piece := await link.read(min(timeout, limit.left())):
+                pieces.append(piece)
+        except BaseException:
+            link.hang_up()
+            raise
+        vars(response).update(_content=b"".join(pieces), _content_consumed=True, raw=None)
+        if link.is_reusable() and len(self._idle[origin]) < self._size:
+            self._idle[origin].append(link)
+        else:
+            link.hang_up()
+        return response
+
+    def hang_up(self, is_idle: bool) -> None:
+        """From now on, each request closes its connection."""
+        self._size = 0
+        for links in self._idle.values():
+            while links:
+                links.pop().hang_up()
+
+    def _take(self, origin: str) -> _Link:
+        while self._idle[origin]:
+            if (link := self._idle[origin].pop()).is_reusable():
+                return link
+            link.hang_up()
+        return _Link()
+
+    def _context(self, verify: str | bool, cert: tuple[str, str] | None) -> ssl.SSLContext:
+        default = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
+        ca = default or requests.utils.DEFAULT_CA_BUNDLE_PATH if isinstance(verify, bool) else verify
+        return _tls_context(ca, cert and (cert[0], cert[1]), *map(os.path.getmtime, [ca, *(cert or ())]))
+
+    def _encode(self, method: str, url: str, auth: Any, headers: Mapping[str, str | None] | None = None,
+                params: Any = None, data: Any = None, json: Any = None) -> tuple[str, bytes]:
+        request: Any = requests.PreparedRequest()
+        request.prepare_method(method)
+        request.prepare_url(url, params)
+        request.prepare_headers({name: value for name, value in (headers or {}).items() if value is not None})
+        request.prepare_body(data, None, json)
+        auth(request)
+        scheme, _, authority, target = request.url.partition("#")[0].split("/", 3)
+        lines = [f"{request.method} /{target} HTTP/1.1", f"Host: {authority.rpartition('@')[2]}",
+                 *(f"{name}: {value}" for name, value in request.headers.items())]
+        if not all(map(str.isprintable, lines)):
+            raise ValueError("the token or a header contains a control character")
+        return f"{scheme}//{authority}", "\r\n".join([*lines, "\r\n"]).encode("latin-1") + to_bytes(request.body or b"")
+
+
+class _PerLoop(Generic[_T]):
+    """A value that each event loop creates for itself, because connections and tasks belong to one loop."""
+
+    def __init__(self, create: Callable[[], _T]) -> None:
+        self._create = create
+        self._values: dict[asyncio.AbstractEventLoop, _T] = {}
+
+    def get(self) -> _T:
+        if (value := self._values.get(loop := asyncio.get_running_loop())) is None:
+            value = self._create()
+            self._values = {each: kept for each, kept in self._values.items() if not each.is_closed()} | {loop: value}
+        return value
+
+
+class _Tasks:
+    Latch, Pool = _AsyncLatch, _Links
+    _running: set[asyncio.Task[object]] = set()  # an event loop has only weak references
+
+    def per_owner(self, create: Callable[[], _T]) -> _PerLoop[_T]:
+        return _PerLoop(create)
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    def spawn(self, job: _Job, *arguments: Any) -> None:
+        self._running.add(task := asyncio.get_running_loop().create_task(job(*arguments), name="conuredb"))
+        task.add_done_callback(self._running.discard)
+
+    async def result(self, value: Any) -> Any:
+        return await value if inspect.isawaitable(value) else value
+
+    async def next(self, watch: Any) -> Changes | None:
+        return await anext(watch, None)
+
+    def body(self, response: requests.Response) -> _Link:
+        link: _Link = response.raw
+        return link
+
+
+_Runtime = _Threads | _Tasks
+_AnyLatch = _Latch | _AsyncLatch
+
+
+# ---- queues and the choice of a node ----
 
 class _Rotation:
     """The node that all calls use, until one of them finds that it has failed."""
@@ -218,26 +598,26 @@ class _Lane:
     only lets probes pass. Failures narrow it, and successes widen it again: if all connections were replaced at
     once, their TLS handshakes could take longer than the timeout, again and again."""
 
-    def __init__(self, servers: list[str], size: int, max_waiting: int) -> None:
-        self._servers, self._size, self._max_waiting = set(servers), size, max_waiting
+    def __init__(self, runtime: _Runtime, servers: list[str], size: int, max_waiting: int) -> None:
+        self._runtime, self._servers, self._size, self._max_waiting = runtime, set(servers), size, max_waiting
         self._mutex = threading.RLock()  # a signal handler may make a call
-        self._running: set[threading.Event] = set()
-        self._waiting = collections.OrderedDict[threading.Event, float]()  # until when each may be retried
+        self._running: set[_AnyLatch] = set()
+        self._waiting = collections.OrderedDict[_AnyLatch, float]()  # until when each may be retried
         self._failed: set[str] = set()  # since the last success
         self._reason = ""  # of the last failure
         self._full_since = self._last_success = self._next_probe = 0.0
+        self._silent_since = math.inf  # when the first cancelled attempt since the last success began
         self._width: float = size
         self._has_timer = False
 
-    @contextlib.contextmanager
-    def turn(self, retry_until: float, last_start: float) -> Iterator[None]:
-        waiter = threading.Event()
+    async def in_turn(self, attempt: Callable[[], Awaitable[_T]], retry_until: float, last_start: float) -> _T:
+        waiter = self._runtime.Latch()
         try:
             self._enqueue(waiter, retry_until)
-            waiter.wait(min(last_start - time.monotonic(), threading.TIMEOUT_MAX))
+            await waiter.wait(min(last_start - time.monotonic(), threading.TIMEOUT_MAX))
             if waiter not in self._running:
                 raise Unavailable(self._reason or "timed out while waiting for a free connection")
-            yield
+            return await attempt()
         finally:
             with self._mutex:
                 self._waiting.pop(waiter, None)
@@ -248,7 +628,13 @@ class _Lane:
         with self._mutex:
             self._width = min(self._width + _WIDTH_STEP / self._width, self._size)
             self._failed.clear()
-            self._reason, self._last_success = "", time.monotonic()
+            self._reason, self._last_success, self._silent_since = "", time.monotonic(), math.inf
+
+    def is_silent(self, began: float, timeout: float) -> bool:
+        """Counts a cancelled attempt. If a program cancels each one before the timeout, none would ever fail."""
+        since = min(self._silent_since, max(began, self._last_success))
+        self._silent_since = math.inf if time.monotonic() > since + timeout else since
+        return self._silent_since == math.inf
 
     def fail(self, server: str, reason: str) -> None:
         with self._mutex:
@@ -266,7 +652,7 @@ class _Lane:
     def _is_down(self) -> bool:
         return self._failed >= self._servers
 
-    def _enqueue(self, waiter: threading.Event, retry_until: float) -> None:
+    def _enqueue(self, waiter: _AnyLatch, retry_until: float) -> None:
         with self._mutex:
             now = time.monotonic()
             if len(self._waiting) < self._max_waiting:
@@ -288,12 +674,11 @@ class _Lane:
             self._running.add(waiter)
             waiter.set()
         if self._waiting and width < self._size and not self._has_timer:
-            timer = threading.Timer(_PROBE_S, self._on_timer)
-            timer.daemon = True
-            timer.start()
+            self._runtime.spawn(self._admit_later)
             self._has_timer = True
 
-    def _on_timer(self) -> None:
+    async def _admit_later(self) -> None:
+        await self._runtime.sleep(_PROBE_S)
         with self._mutex:
             self._has_timer = False
             self._admit()
@@ -328,28 +713,18 @@ def _lane_of(method: str, path: str, params: Any, body: Any) -> str:
 
 
 class _Connections:
-    """What a client has open in one process."""
+    """What a client has open in one process or event loop."""
 
-    def __init__(self, servers: list[str], max_connections: int, max_waiting: int) -> None:
+    def __init__(self, runtime: _Runtime, servers: list[str], max_connections: int, max_waiting: int) -> None:
         kinds = "reads", "local", "writes", "deletes", "prefixes", "leases", "releases", "watches"
         sizes = dict.fromkeys(kinds, max_connections) | {"waits": _LOCK_WAITS_MAX}
-        self.lanes = {name: _Lane(servers, size, max_waiting) for name, size in sizes.items()}
+        self.lanes = {name: _Lane(runtime, servers, size, max_waiting) for name, size in sizes.items()}
         self.leases: dict[int, _Renewed] = {}
-        self._pool_size = 4 * max_connections
-        self.session = self._new_session()
+        self.cleanups: set[_AnyLatch] = set()  # of cancelled tasks
+        self.pool = runtime.Pool(4 * max_connections)
 
     def hang_up(self) -> None:
-        """A signal handler may have interrupted a request that holds a lock of urllib3. So the requests that are in
-        progress close their session themselves."""
-        old, self.session = self.session, self._new_session()
-        if not any(lane._running for lane in self.lanes.values()):
-            old.close()
-
-    def _new_session(self) -> requests.Session:
-        session = requests.Session()
-        for scheme in "http://", "https://":
-            session.mount(scheme, requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=self._pool_size))
-        return session
+        self.pool.hang_up(is_idle=not any(lane._running for lane in self.lanes.values()))
 
 
 # ---- forks ----
@@ -394,14 +769,6 @@ def _after_fork() -> None:
             cache._start(delay=_FORK_S)
 
 
-def _in_background(function: Callable[..., object], *arguments: Any) -> None:
-    """A program can join only a Thread. But under gevent, its start would run all greenlets in the middle of a fork."""
-    if isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
-        threading.Thread(target=function, args=arguments, name="conuredb", daemon=True).start()
-    else:
-        _thread.start_new_thread(function, arguments)
-
-
 def _is_uwsgi_loading() -> bool:
     """uWSGI will fork this process without the interpreter's lock, so a thread of ours could make a worker hang."""
     uwsgi: Any = sys.modules.get("uwsgi")
@@ -424,7 +791,7 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_after_fork)
 
 
-# ---- the client ----
+# ---- the clients ----
 
 def _url_of_shell(name: str, has_token: bool) -> str:
     """The shell also takes host:port and :port. A token then leaves the machine only with TLS."""
@@ -444,8 +811,9 @@ def _server_urls(servers: str | Iterable[str] | None, has_token: bool) -> list[s
     return urls
 
 
-class Client(contextlib.AbstractContextManager["Client"]):
-    """Each call takes `deadline`: the seconds after which it raises Unavailable. The default is the client's."""
+class _Client:
+    """The settings and the private steps of both clients."""
+    _runtime: _Runtime
 
     def __init__(self, servers: str | Iterable[str] | None = None, *, token: str | Callable[[], str] | None = None,
                  ca: str | None = None, cert: tuple[str, str] | None = None, timeout: float = 3, retry_for: float = 120,
@@ -467,27 +835,21 @@ class Client(contextlib.AbstractContextManager["Client"]):
         self._default_deadline = math.inf if deadline is None else deadline
         self._rotation = _Rotation(urls)
         self._local_rotation = _Rotation(urls)  # it stays at a node that responds, also without a quorum
-        self._connections = _PerProcess(functools.partial(_Connections, urls, max_connections, max_waiting))
+        self._connections = self._runtime.per_owner(
+            functools.partial(_Connections, self._runtime, urls, max_connections, max_waiting))
         self._is_closed = False
 
-    def close(self) -> None:
-        """Ends the client's caches, watches, leases, retries and waits for locks, within seconds."""
-        self._is_closed = True
-        connections = self._connections.get()
-        connections.hang_up()
-        for lane in connections.lanes.values():
-            lane.close()
-        for stream in _streams.copy():
-            if stream.client is self:
-                stream.hang_up()
-        limit = _Deadline(2 * self._timeout)  # for all leases together; the first node may be silent
-        for lease in connections.leases.copy().values():
-            if isinstance(lease, Lease):
-                lease.close(deadline=limit.left())
-        connections.hang_up()
+    def use_next_server(self, failed: str | None = None) -> None:
+        """For a program that reads a stream from `request`, and finds that its node has failed."""
+        self._rotation.leave(failed or self._rotation.server)
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    async def _public(self, name: str, *arguments: Any, **options: Any) -> Any:
+        """Calls a public method, which a subclass may have overridden."""
+        return await self._runtime.result(getattr(self, name)(*arguments, **options))
+
+    async def _exchange(self, method: str, path: str, **options: Any) -> requests.Response:
+        response: requests.Response = await self._public("request", method, path, **options)
+        return response
 
     def _deadline(self, seconds: float | None) -> _Deadline:
         return _Deadline(self._default_deadline if seconds is None else seconds)
@@ -509,109 +871,261 @@ class Client(contextlib.AbstractContextManager["Client"]):
             self._has_warned = True
         return self._token
 
-    # ---- keys ----
-
-    def get(self, key: str | bytes, *, stale: bool = False, deadline: float | None = None) -> Entry | None:
-        """With `stale`, any node responds from its own copy, also without a quorum."""
-        fields = self._read(key, deadline, stale=stale or None)
-        return _entry(fields) if fields else None
-
-    def put(self, key: str | bytes, value: str | bytes, *, ttl: float | None = None, lease: int | None = None,
-            if_unchanged: Entry | None = _UNSET, if_revision: int | None = None, deadline: float | None = None) -> int:
-        """Returns the new revision. Without `ttl` or `lease`, the key is permanent. `if_unchanged` takes the result
-        of `get`, also None. Revision 0 is a missing key."""
-        headers = _condition(key, if_revision, if_unchanged)
-        params = {"key": to_bytes(key), "ttl": _duration(ttl), "lease": lease}
-        response = self.request("PUT", "/kv", headers=headers, params=params, data=to_bytes(value), deadline=deadline)
-        if lease and response.status_code == 404:
-            self._set_reported_loss(lease, True)
-            raise LockLost(_problem(response).get("detail", "no such lease"), 404)
-        return int(_checked(response).headers["X-Conure-Revision"])
-
-    def delete(self, key: str | bytes, *, if_unchanged: Entry | None = _UNSET, if_revision: int | None = None,
-               deadline: float | None = None) -> None:
-        headers = _condition(key, if_revision, if_unchanged)
-        _checked(self.request("DELETE", "/kv", headers=headers, params={"key": to_bytes(key)}, deadline=deadline))
-
-    def delete_prefix(self, prefix: str | bytes, *, deadline: float | None = None) -> int:
-        """Deletes the keys in one revision, and returns their number."""
-        response = self.request("DELETE", "/kv", params={"prefix": to_bytes(prefix)}, deadline=deadline)
-        return int(_checked(response).json()["deleted"])
-
-    def scan(self, prefix: str | bytes, *, after: str | bytes | None = None, limit: int | None = None,
-             at: int | None = None, stale: bool = False, deadline: float | None = None) -> Page | Any:
-        """The keys in order, all at one revision. Further pages take the first page's revision as `at`. The result is
-        always a Page; Any lets a program assign a plain list to the same variable."""
-        keys, summary = self._range(deadline, prefix=to_bytes(prefix), after=after and to_bytes(after), limit=limit,
-                                    at=at, stale=(stale and at is None) or None)
-        page = Page(map(_entry, keys))
-        page.revision, page.more = summary["revision"], summary["more"]
-        return page
-
-    def txn(self, compares: Sequence[Mapping[str, Any]] = (), then: Sequence[Mapping[str, Any]] = (),
-            otherwise: Sequence[Mapping[str, Any]] = (), *, deadline: float | None = None) -> TxnResult:
-        """The elements are those of POST /txn, such as {"key": K, "revision": N} and {"delete": {"key": K}}."""
-        lists = {"if": compares, "then": then, "else": otherwise}
-        body = {name: [*map(_encoded, elements)] for name, elements in lists.items()}
-        only_reads = all("get" in step for step in (*body["then"], *body["else"]))
-        headers = {"Idempotency-Key": None} if only_reads else {}  # such a result need not be remembered
-        result = _checked(self.request("POST", "/txn", headers=headers, json=body, deadline=deadline)).json()
-        entries = [_entry(get) if get["exists"] else None for step in result["results"] if (get := step.get("get"))]
-        return TxnResult(result["succeeded"], result["revision"], entries)
-
-    def update(self, key: str | bytes, change: Callable[[str | None], str | None], *, ttl: float | None = None,
-               deadline: float | None = None) -> str | None:
-        """Stores change(value) exactly once, and returns it. `change` runs again after a conflict. None stands for a
-        missing key, in both directions. Without `ttl`, the key keeps its expiry."""
-        limit, pause = self._deadline(deadline), 0.005
-        retry_until = min(time.monotonic() + self._retry_for, limit.last_start)
-        while True:
-            old = self._read(key, limit.left())
-            value = change(_text(old, "value") if old else None)
-            revision = old.get("revision", 0)
-            try:
-                if value is not None and ttl is None and "lease" in old:
-                    self._put_with_same_expiry(key, value, old["lease"], revision, limit)
-                elif value is not None:
-                    self.put(key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
-                elif old:
-                    self.delete(key, if_revision=revision, **self._rest(limit))
-                return value
-            except Conflict:
-                pause = min(2 * pause, 0.5)
-                if time.monotonic() + pause > retry_until:
-                    raise
-            time.sleep(random.uniform(0, pause))
-
     def _set_reported_loss(self, lease: int, is_reported: bool) -> None:
         if held := self._connections.get().leases.get(lease):
             held._has_reported_loss = is_reported
 
-    def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int, limit: _Deadline) -> None:
+    async def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int,
+                                    limit: _Deadline) -> None:
         try:
-            self.put(key, value, lease=lease, if_revision=revision, **self._rest(limit))
+            await self._public("put", key, value, lease=lease, if_revision=revision, **self._rest(limit))
         except LockLost:  # or it is the private lease of a key with a TTL, which no write can name
             self._set_reported_loss(lease, False)  # the program has not seen this error
-            response = self.request("GET", f"/leases/{lease}", deadline=limit.left())
+            response = await self._exchange("GET", f"/leases/{lease}", deadline=limit.left())
             remaining = 0 if response.status_code == 404 else _checked(response).json()["remaining_s"]
             if remaining < 1:  # the shortest TTL, with which frequent updates would keep the key forever
                 raise Conflict("the key is about to expire") from None
-            self.put(key, value, ttl=remaining, if_revision=revision, **self._rest(limit))
+            await self._public("put", key, value, ttl=remaining, if_revision=revision, **self._rest(limit))
 
-    def _read(self, key: str | bytes, deadline: float | None, **params: Any) -> dict[str, Any]:
+    async def _read(self, key: str | bytes, deadline: float | None, **params: Any) -> dict[str, Any]:
         """A range also shows the lease, and a 404 from a wrong URL does not look like a missing key."""
-        keys, _ = self._range(deadline, start=to_bytes(key), end=to_bytes(key) + b"\0", leases=True, **params)
+        keys, _ = await self._range(deadline, start=to_bytes(key), end=to_bytes(key) + b"\0", leases=True, **params)
         return keys[0] if keys else {}
 
-    def _range(self, deadline: float | None, timeout: float | None = None,
-               **params: Any) -> tuple[list[dict[str, Any]], dict[str, Any]]:
-        response = _checked(self.request("GET", "/kv", params=params, timeout=timeout, deadline=deadline))
+    async def _range(self, deadline: float | None, timeout: float | None = None,
+                     **params: Any) -> tuple[list[dict[str, Any]], dict[str, Any]]:
+        response = _checked(await self._exchange("GET", "/kv", params=params, timeout=timeout, deadline=deadline))
         *keys, summary = map(json.loads, response.content.splitlines())
         if "count" not in summary:
             raise Unavailable(f"the scan was cut short: {summary.get('detail')}")
         return keys, summary
 
-    # ---- watches ----
+    async def _grant(self, kind: type[_SomeLease], ttl: float, deadline: float | None) -> _SomeLease:
+        async def ask(deadline: float) -> _SomeLease:
+            response = await self._exchange("POST", "/leases", params={"ttl": _duration(ttl)},
+                                            headers={"Idempotency-Key": key}, deadline=deadline)
+            return kind(self, _checked(response).json()["id"], ttl)
+
+        async def withdraw() -> None:
+            await self._exchange("DELETE", f"/leases/{(await ask(math.inf)).id}", deadline=math.inf)
+
+        limit = self._deadline(deadline)
+        while not self._is_closed:
+            sent, key = time.monotonic(), str(uuid.uuid4())
+            try:
+                lease = await ask(limit.left())
+                if not await lease._begin(sent, limit):
+                    continue
+            except asyncio.CancelledError:
+                await self._clean_up(limit, withdraw)
+                raise
+            lease._start_renewals()
+            if not self._is_closed:
+                return lease
+            await lease._revoke(None)
+        raise Error(_CLOSED)
+
+    async def _clean_up(self, limit: _Deadline, job: _Job, *arguments: Any) -> None:
+        """Releases what a cancelled task holds. The task waits for that, because the program may be about to exit.
+        If the job takes too long, or the task is cancelled again, the job continues without the task."""
+        async def run() -> None:
+            try:
+                with contextlib.suppress(Error, OSError):
+                    await job(*arguments)
+            finally:
+                cleanups.discard(has_ended)
+                has_ended.set()
+        cleanups, has_ended = self._connections.get().cleanups, self._runtime.Latch()
+        cleanups.add(has_ended)
+        self._runtime.spawn(run)
+        await has_ended.wait(min(2 * self._timeout, limit.left()))  # the first node may be silent
+
+
+class AsyncClient(_Client, contextlib.AbstractAsyncContextManager["AsyncClient"]):
+    """Each call takes `deadline`: the seconds after which it raises Unavailable. The default is the client's.
+
+    Client shares the methods whose `self` is a _Client."""
+    _runtime = _Tasks()
+
+    async def close(self: _Client) -> None:
+        """Ends the client's caches, watches, leases, retries and waits for locks, within seconds."""
+        self._is_closed = True
+        connections = self._connections.get()
+        connections.hang_up()
+        for lane in connections.lanes.values():
+            lane.close()
+        for stream in _streams.copy():
+            if stream.client is self:
+                stream.hang_up()
+        limit = _Deadline(2 * self._timeout)  # for all leases together; the first node may be silent
+        async with contextlib.AsyncExitStack() as revocations:  # it revokes all, even if the task is cancelled
+            for lease in connections.leases.copy().values():
+                if isinstance(lease, _Lease):
+                    revocations.push_async_callback(lambda lease: lease._revoke(limit.left()), lease)
+        for cleanup in connections.cleanups.copy():
+            await cleanup.wait(limit.left())
+        connections.hang_up()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    # ---- keys ----
+
+    async def get(self: _Client, key: str | bytes, *, stale: bool = False,
+                  deadline: float | None = None) -> Entry | None:
+        """With `stale`, any node responds from its own copy, also without a quorum."""
+        fields = await self._read(key, deadline, stale=stale or None)
+        return _entry(fields) if fields else None
+
+    async def put(self: _Client, key: str | bytes, value: str | bytes, *, ttl: float | None = None,
+                  lease: int | None = None, if_unchanged: Entry | None = _UNSET, if_revision: int | None = None,
+                  deadline: float | None = None) -> int:
+        """Returns the new revision. Without `ttl` or `lease`, the key is permanent. `if_unchanged` takes the result
+        of `get`, also None. Revision 0 is a missing key."""
+        headers = _condition(key, if_revision, if_unchanged)
+        params = {"key": to_bytes(key), "ttl": _duration(ttl), "lease": lease}
+        response = await self._exchange("PUT", "/kv", headers=headers, params=params, data=to_bytes(value),
+                                        deadline=deadline)
+        if lease and response.status_code == 404:
+            self._set_reported_loss(lease, True)
+            raise LockLost(_problem(response).get("detail", "no such lease"), 404)
+        return int(_checked(response).headers["X-Conure-Revision"])
+
+    async def delete(self: _Client, key: str | bytes, *, if_unchanged: Entry | None = _UNSET,
+                     if_revision: int | None = None, deadline: float | None = None) -> None:
+        headers, params = _condition(key, if_revision, if_unchanged), {"key": to_bytes(key)}
+        _checked(await self._exchange("DELETE", "/kv", headers=headers, params=params, deadline=deadline))
+
+    async def delete_prefix(self: _Client, prefix: str | bytes, *, deadline: float | None = None) -> int:
+        """Deletes the keys in one revision, and returns their number."""
+        response = await self._exchange("DELETE", "/kv", params={"prefix": to_bytes(prefix)}, deadline=deadline)
+        return int(_checked(response).json()["deleted"])
+
+    async def scan(self: _Client, prefix: str | bytes, *, after: str | bytes | None = None, limit: int | None = None,
+                   at: int | None = None, stale: bool = False, deadline: float | None = None) -> Page | Any:
+        """The keys in order, all at one revision. Further pages take the first page's revision as `at`. The result is
+        always a Page; Any lets a program assign a plain list to the same variable."""
+        keys, summary = await self._range(deadline, prefix=to_bytes(prefix), after=after and to_bytes(after),
+                                          limit=limit, at=at, stale=(stale and at is None) or None)
+        page = Page(map(_entry, keys))
+        page.revision, page.more = summary["revision"], summary["more"]
+        return page
+
+    async def txn(self: _Client, compares: Sequence[Mapping[str, Any]] = (), then: Sequence[Mapping[str, Any]] = (),
+                  otherwise: Sequence[Mapping[str, Any]] = (), *, deadline: float | None = None) -> TxnResult:
+        """The elements are those of POST /txn, such as {"key": K, "revision": N} and {"delete": {"key": K}}."""
+        lists = {"if": compares, "then": then, "else": otherwise}
+        body = {name: [*map(_encoded, elements)] for name, elements in lists.items()}
+        only_reads = all("get" in step for step in (*body["then"], *body["else"]))
+        headers = {"Idempotency-Key": None} if only_reads else {}  # such a result need not be remembered
+        result = _checked(await self._exchange("POST", "/txn", headers=headers, json=body, deadline=deadline)).json()
+        entries = [_entry(get) if get["exists"] else None for step in result["results"] if (get := step.get("get"))]
+        return TxnResult(result["succeeded"], result["revision"], entries)
+
+    async def update(self: _Client, key: str | bytes,
+                     change: Callable[[str | None], str | None | Awaitable[str | None]], *, ttl: float | None = None,
+                     deadline: float | None = None) -> str | None:
+        """Stores change(value) exactly once, and returns it. `change` runs again after a conflict. None stands for a
+        missing key, in both directions. Without `ttl`, the key keeps its expiry."""
+        limit, pause = self._deadline(deadline), 0.005
+        retry_until = min(time.monotonic() + self._retry_for, limit.last_start)
+        while True:
+            old = await self._read(key, limit.left())
+            value: str | None = await self._runtime.result(change(_text(old, "value") if old else None))
+            revision = old.get("revision", 0)
+            try:
+                if value is not None and ttl is None and "lease" in old:
+                    await self._put_with_same_expiry(key, value, old["lease"], revision, limit)
+                elif value is not None:
+                    await self._public("put", key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
+                elif old:
+                    await self._public("delete", key, if_revision=revision, **self._rest(limit))
+                return value
+            except Conflict:
+                pause = min(2 * pause, 0.5)
+                if time.monotonic() + pause > retry_until:
+                    raise
+            await self._runtime.sleep(random.uniform(0, pause))
+
+    # ---- watches, leases and locks ----
+
+    def cache(self, prefix: str | bytes, on_change: Callable[["AsyncCache"], object] = lambda _: None, *,
+              on_error: Callable[[Exception], object] | None = None,
+              deadline: float | None = None) -> "_Opening[AsyncCache]":
+        """Like Client.cache, for `await` or `async with`. The callbacks may be coroutine functions."""
+        return _Opening(lambda: AsyncCache(self, prefix, on_change, on_error)._open(deadline))
+
+    def watch(self, prefix: str | bytes, *, deadline: float | None = None) -> "AsyncWatch":
+        """Like Client.watch, for `async for`."""
+        return AsyncWatch(_Stream(self, prefix, deadline))
+
+    def lease(self, ttl: float = 30, *, deadline: float | None = None) -> "_Opening[AsyncLease]":
+        """Like Client.lease, for `await` or `async with`."""
+        return _Opening(lambda: self._grant(AsyncLease, ttl, deadline))
+
+    @contextlib.asynccontextmanager
+    async def lock(self, name: str | bytes, *, ttl: float = 30, wait: float = math.inf, owner: str | None = None,
+                   deadline: float | None = None) -> AsyncIterator["AsyncLock"]:
+        """Like Client.lock, for `async with`."""
+        lock = await _Acquisition(self, name, ttl, wait, owner, deadline).run(AsyncLock)
+        try:
+            lock._hold()
+            yield lock
+        finally:
+            was_lost = await lock._unlock(deadline)
+        lock._report(was_lost)
+
+    # ---- requests ----
+
+    async def request(self: _Client, method: str, path: str, *, headers: Mapping[str, str | None] | None = None,
+                      timeout: float | None = None, retry_for: float | None = None, deadline: float | None = None,
+                      **options: Any) -> requests.Response:
+        """Any request of the HTTP API, with the options of requests. Returns the first response that is final.
+        AsyncClient takes only the options `params`, `data` and `json`."""
+        options["headers"] = {"Idempotency-Key": None if method == "GET" else str(uuid.uuid4()), **(headers or {})}
+        seconds: Any = timeout or self._timeout
+        seconds = max(filter(None, seconds)) if isinstance(seconds, tuple) else seconds  # as requests allows
+        call = _Call(self, method, path, options, seconds, self._deadline(deadline))
+        return await call.run(retry_for or self._retry_for)
+
+
+class _Opening(contextlib.AbstractAsyncContextManager[_Closable]):
+    """The result of a call that works with both `await` and `async with`."""
+
+    def __init__(self, open: Callable[[], Awaitable[_Closable]]) -> None:
+        self._open = open
+
+    def __await__(self) -> Generator[Any, None, _Closable]:
+        return self._open().__await__()
+
+    async def __aenter__(self) -> _Closable:
+        self._opened = await self
+        return self._opened
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._opened.close()
+
+
+class Client(_Client, contextlib.AbstractContextManager["Client"]):
+    """Each call takes `deadline`: the seconds after which it raises Unavailable. The default is the client's."""
+    _runtime = _Threads()
+
+    close = _blocking(AsyncClient.close)
+    get = _blocking(AsyncClient.get)
+    put = _blocking(AsyncClient.put)
+    delete = _blocking(AsyncClient.delete)
+    delete_prefix = _blocking(AsyncClient.delete_prefix)
+    scan = _blocking(AsyncClient.scan)
+    txn = _blocking(AsyncClient.txn)
+    request = _blocking(AsyncClient.request)
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def update(self, key: str | bytes, change: Callable[[str | None], str | None], *, ttl: float | None = None,
+               deadline: float | None = None) -> str | None:
+        """Like AsyncClient.update, but `change` cannot be a coroutine function."""
+        return _run(AsyncClient.update(self, key, change, ttl=ttl, deadline=deadline))
 
     def cache(self, prefix: str | bytes, on_change: Callable[["Cache"], object] = lambda _: None, *,
               on_error: Callable[[Exception], object] | None = None, deadline: float | None = None) -> "Cache":
@@ -622,23 +1136,11 @@ class Client(contextlib.AbstractContextManager["Client"]):
     def watch(self, prefix: str | bytes, *, deadline: float | None = None) -> "Watch | Any":
         """Yields all keys under the prefix, and then the changes of each revision. An outage only delays them. If the
         history has lost some, it yields all keys again, and those that were deleted. `deadline` is for the first."""
-        return Watch(_Stream(self, prefix), deadline)
-
-    # ---- leases and locks ----
+        return Watch(_Stream(self, prefix, deadline))
 
     def lease(self, ttl: float = 30, *, deadline: float | None = None) -> "Lease":
         """Creates a lease, and renews it in a thread until it is closed."""
-        limit = self._deadline(deadline)
-        while not self._is_closed:
-            sent = time.monotonic()
-            response = self.request("POST", "/leases", params={"ttl": _duration(ttl)}, deadline=limit.left())
-            lease = Lease(self, _checked(response).json()["id"], ttl)
-            if lease._begin(sent, limit):
-                lease._start_renewals()
-                if not self._is_closed:
-                    return lease
-                lease.close()
-        raise Error(_CLOSED)
+        return _run(self._grant(Lease, ttl, deadline))
 
     @contextlib.contextmanager
     def lock(self, name: str | bytes, *, ttl: float = 30, wait: float = math.inf, owner: str | None = None,
@@ -646,60 +1148,19 @@ class Client(contextlib.AbstractContextManager["Client"]):
         """Waits for the lock, renews its lease in a thread, and releases it at the end of the block. That raises
         LockLost if the lock was lost in the block, and no call has said so. `owner` is a name for people.
         The client's deadline counts from the end of `wait`."""
-        path = "/locks/" + urllib.parse.quote(to_bytes(name), safe="").replace(".", "%2E")
-        owner = f"{socket.gethostname()} pid {os.getpid()}" if owner is None else owner
-        limit = _Deadline(max(wait, 0) + self._default_deadline if deadline is None else deadline)
-        wait_until = time.monotonic() + wait if deadline is None else min(time.monotonic() + wait, limit.last_start)
-        lock = _Acquisition(self, path, ttl, owner, wait_until if wait > 0 else None, limit).run()
+        lock = _run(_Acquisition(self, name, ttl, wait, owner, deadline).run(Lock))
         try:
-            if self._is_closed:
-                raise Error(_CLOSED)
-            lock._start_renewals()
+            lock._hold()
             yield lock
         finally:
-            was_lost = lock._release(path, deadline, lease=lock.lease)
-        if was_lost and not lock._has_reported_loss:
-            raise LockLost("the lock was lost before the end of its block, so another client may have held it")
-
-    # ---- requests ----
-
-    def request(self, method: str, path: str, *, headers: Mapping[str, str | None] | None = None,
-                timeout: float | None = None, retry_for: float | None = None, deadline: float | None = None,
-                **options: Any) -> requests.Response:
-        """Any request of the HTTP API, with the options of requests. Returns the first response that is final."""
-        options["headers"] = {"Idempotency-Key": None if method == "GET" else str(uuid.uuid4()), **(headers or {})}
-        seconds: Any = timeout or self._timeout
-        seconds = max(filter(None, seconds)) if isinstance(seconds, tuple) else seconds  # as requests allows
-        call = _Call(self, method, path, options, seconds, self._deadline(deadline))
-        return call.run(retry_for or self._retry_for)
-
-    def use_next_server(self, failed: str | None = None) -> None:
-        """For a program that reads a stream from `request`, and finds that its node has failed."""
-        self._rotation.leave(failed or self._rotation.server)
-
-    def _send(self, method: str, url: str, timeout: float, limit: _Deadline, **options: Any) -> requests.Response:
-        if (left := limit.left()) <= 0:
-            raise requests.ConnectTimeout("timed out")
-        timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
-        settings: dict[str, Any] = self._tls | options
-        settings |= {"timeout": timeouts, "stream": True, "allow_redirects": False}
-        connections = self._connections.get()
-        session = connections.session
-        try:
-            response = session.request(method, url, **settings)
-            if not (options.get("stream") and response.status_code == 200):
-                with response:
-                    response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
-            return response
-        finally:
-            if session is not connections.session:
-                session.close()
+            was_lost = _run(lock._unlock(deadline))
+        lock._report(was_lost)
 
 
 class _Call:
     """The attempts of one request."""
 
-    def __init__(self, client: Client, method: str, path: str, options: dict[str, Any], timeout: float,
+    def __init__(self, client: _Client, method: str, path: str, options: dict[str, Any], timeout: float,
                  limit: _Deadline) -> None:
         self._client, self._method, self._path, self._timeout, self._limit = client, method, path, timeout, limit
         self._options = {"auth": self._authorize} | options
@@ -710,14 +1171,14 @@ class _Call:
         self._misconfigured: set[str] = set()
         self._is_unknown = False  # whether an earlier attempt was applied
 
-    def run(self, retry_for: float) -> requests.Response:
+    async def run(self, retry_for: float) -> requests.Response:
         try:
-            return self._retry(retry_for)
+            return await self._retry(retry_for)
         except Unavailable as error:
             error._may_be_applied = self._is_unknown
             raise
 
-    def _retry(self, retry_for: float) -> requests.Response:
+    async def _retry(self, retry_for: float) -> requests.Response:
         if self._limit.left() <= 0:
             raise Unavailable("the deadline has passed")
         servers = len(self._client._servers)
@@ -725,8 +1186,7 @@ class _Call:
         retry_until = min(time.monotonic() + retry_for, self._limit.last_start)
         attempts = 0
         while True:
-            with self._lane.turn(retry_until, self._limit.last_start):
-                outcome = self._attempt(self._rotation.server)
+            outcome = await self._lane.in_turn(self._attempt, retry_until, self._limit.last_start)
             if not isinstance(outcome, str):
                 return outcome
             if len(self._misconfigured) > servers / 2:  # a single one is only a failed node
@@ -736,15 +1196,15 @@ class _Call:
             if self._is_unknown and not may_repeat or not may_go_on:
                 raise Unavailable(outcome)
             if attempts > servers:
-                time.sleep(max(min(random.uniform(0.1, 0.3), retry_until - time.monotonic()), 0))
+                await self._client._runtime.sleep(max(min(random.uniform(0.1, 0.3), retry_until - time.monotonic()), 0))
             if time.monotonic() >= retry_until:
                 raise Unavailable(outcome)
 
-    def _attempt(self, server: str) -> requests.Response | str:
+    async def _attempt(self) -> requests.Response | str:
         """Returns a final response, or the reason why there is none."""
+        server, began = self._rotation.server, time.monotonic()
         try:
-            response = self._client._send(self._method, server + self._path, self._timeout, self._limit,
-                                          **self._options)
+            response = await self._send(self._method, server + self._path, self._timeout, self._options)
             status = response.status_code
             leader = response.headers.get("Location") or _problem(response).get("leader_url") or ""
             if status == 401 and self._takes_new_token():
@@ -752,13 +1212,21 @@ class _Call:
             if status not in _RETRIED and not (status == 409 and leader):
                 return self._accept(response)
             self._is_unknown |= status in (502, 504)
-            if status in (307, 409) and not self._follow(server, leader):
+            if status in (307, 409) and not await self._follow(server, leader):
                 return self._avoid(server, f"it redirects to {leader}, which is not a member")
             return self._fail(server, f"{status}: {response.text[:200].strip()}")
         except requests.RequestException as error:
             if isinstance(error, ValueError):  # the request itself is invalid
                 raise
-            return self._judge(server, error)
+            return await self._judge(server, error)
+        except asyncio.CancelledError:
+            if self._kind != "waits" and self._lane.is_silent(began, self._timeout):
+                self._rotation.leave(server)
+            raise
+
+    async def _send(self, method: str, url: str, timeout: float, options: dict[str, Any]) -> requests.Response:
+        pool = self._client._connections.get().pool
+        return await pool.send(method, url, timeout, self._limit, **self._client._tls | options)
 
     def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
         """A plain header would lose against ~/.netrc."""
@@ -780,14 +1248,14 @@ class _Call:
                               response.status_code)
         return response
 
-    def _judge(self, server: str, error: requests.RequestException) -> str:
+    async def _judge(self, server: str, error: requests.RequestException) -> str:
         reason = str(error)
-        self._is_unknown |= not re.search("NewConnection|ConnectTimeout", reason)
+        self._is_unknown |= not (isinstance(error, _NotConnected) or re.search("NewConnection|ConnectTimeout", reason))
         if isinstance(error, requests.exceptions.SSLError) and _BAD_TLS.search(reason):
             return self._avoid(server, "TLS has failed; does the first of `ca`, REQUESTS_CA_BUNDLE and CONURE_CACERT "
                                        f"that is set name their CA? {reason}")
         if "timed out" in reason:
-            if self._kind == "waits" and self._timeout >= _LOCK_POLL_S and self._responds(server):
+            if self._kind == "waits" and self._timeout >= _LOCK_POLL_S and await self._responds(server):
                 self._lane.succeed()
                 return f"{server}: another client has the lock"
             self._timeout *= 1.3  # perhaps the link is slow
@@ -804,20 +1272,20 @@ class _Call:
         self._misconfigured.add(server)
         return f"{server}: {reason}"
 
-    def _ask(self, url: str, timeout: float) -> requests.Response:
-        return self._client._send("GET", url, timeout, self._limit, auth=self._authorize)
+    async def _ask(self, url: str, timeout: float) -> requests.Response:
+        return await self._send("GET", url, timeout, {"auth": self._authorize})
 
-    def _responds(self, server: str) -> bool:
+    async def _responds(self, server: str) -> bool:
         try:
-            return self._ask(server + "/whoami", 1).status_code == 200
+            return (await self._ask(server + "/whoami", 1)).status_code == 200
         except requests.RequestException:
             return False
 
-    def _follow(self, server: str, location: str) -> bool:
+    async def _follow(self, server: str, location: str) -> bool:
         """Goes to the leader only if it is one of the servers, or a member with the same scheme."""
         leader = "/".join(location.split("/")[:3])
         if leader not in self._client._servers:
-            config = self._ask(server + "/raft/config", self._client._timeout)
+            config = await self._ask(server + "/raft/config", self._client._timeout)
             members = config.json()["servers"] if config.status_code == 200 else []
             if leader not in (each["http_url"] for each in members) or leader.split(":")[0] != server.split(":")[0]:
                 return False
@@ -830,53 +1298,68 @@ class _Call:
 class _Stream:
     """The connection of a watch, which it replaces after each failure."""
 
-    def __init__(self, client: Client, prefix: str | bytes, known_keys: Iterable[str] | None = None) -> None:
+    def __init__(self, client: _Client, prefix: str | bytes, deadline: float | None = None,
+                 known_keys: Iterable[str] | None = None) -> None:
         """With `known_keys`, it continues another watch."""
-        self.client, self._prefix = client, to_bytes(prefix)
+        self.client, self._prefix, self._deadline = client, to_bytes(prefix), deadline
+        self._timeout = max(client._timeout, 2 * _HEARTBEAT_S)
         self._keys, self._last_id = set(known_keys or ()), "0"
         self._may_fail, self._is_first = known_keys is None, True
         self._limit = _Deadline(math.inf)
-        self._socket: socket.socket | None = None
-        self._descriptor = self._pid = 0  # of the response, and of the process that has requested it
+        self._body: _Body | _Link | None = None
+        self._server, self._pid = "", 0  # the node of the response, and the process that has requested it
         self._is_interrupted = self.is_closed = False
 
-    def changes(self, deadline: float | None) -> Generator[Changes, None, None]:
+    async def next(self) -> Changes | None:
+        """Returns None once it is closed. After a cancellation, the next call resumes the watch."""
+        try:
+            if (changes := await self._resume()) is None and not self.is_closed:
+                raise Error(_CLOSED)
+            return changes
+        except BaseException:
+            self.disconnect()
+            raise
+
+    def hang_up(self) -> None:
+        """Wakes the reader. After a fork, the connection is the parent's."""
+        if self._pid == os.getpid() and (body := self._body):
+            body.hang_up()
+
+    def disconnect(self) -> None:
+        _streams.discard(self)
+        self.hang_up()
+        body, self._body, self._server = self._body, None, ""
+        if body:
+            body.free()
+
+    def disown(self) -> None:
+        if self._body:
+            self._body.disown()
+
+    async def _resume(self) -> Changes | None:
         if self._may_fail:
-            self._limit = self.client._deadline(deadline)
+            self._limit = self.client._deadline(self._deadline)
         retry_until = min(time.monotonic() + self.client._retry_for, self._limit.last_start)
         while not self._has_ended():
-            server = ""
             try:
-                with self._connect() as chunks:
-                    server = self.client._rotation.server
-                    yield from self._revisions(_events(chunks))
+                if (changes := await self._read_revision(self._body or await self._connect())) is not None:
+                    return changes
             except Exception as error:
                 if self._has_ended():
                     break
                 if not self._outlasts(error, retry_until):
                     raise
                 if getattr(error, "status", 0):  # this node has refused the watch
-                    server = self.client._rotation.server
+                    self._server = self.client._rotation.server
                 if not self._may_fail and not self._is_interrupted:
                     _log.warning("resuming after: %s", error)
                 self._is_interrupted = True
             if not self._has_ended():
-                self.client._rotation.leave(server)
-                time.sleep(max(min(random.uniform(0.1, 0.3), self._limit.left()), 0))
-        if not self.is_closed:
-            raise Error(_CLOSED)
-
-    def hang_up(self) -> None:
-        """Wakes the thread that reads. After a fork, the connection is the parent's."""
-        if self._pid == os.getpid() and (connection := self._socket):
-            with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
-
-    def disown(self) -> None:
-        """Under gevent, the parent's reader also runs in a forked process, where it would take the parent's data."""
-        with contextlib.suppress(OSError), socket.socket() as unconnected:
-            if self._socket and os.path.sameopenfile(self._socket.fileno(), self._descriptor):
-                os.dup2(unconnected.fileno(), self._descriptor, inheritable=False)
+                self.client._rotation.leave(self._server)
+                self.disconnect()
+                await self.client._runtime.sleep(max(min(random.uniform(0.1, 0.3), self._limit.left()), 0))
+        self.disconnect()
+        return None
 
     def _has_ended(self) -> bool:
         return self.is_closed or self.client._is_closed
@@ -889,49 +1372,62 @@ class _Stream:
             return time.monotonic() + 0.3 < retry_until
         return isinstance(error, requests.RequestException) and not isinstance(error, ValueError)
 
-    @contextlib.contextmanager
-    def _connect(self) -> Iterator[Iterator[bytes]]:
-        client, timeout = self.client, max(self.client._timeout, 2 * _HEARTBEAT_S)
+    async def _connect(self) -> _Body | _Link:
+        client = self.client
         headers = {"Last-Event-ID": self._last_id, "X-Conure-Heartbeat": str(_HEARTBEAT_S)}
         retry_for = min(client._retry_for, 1)  # so that it notices `close`
-        response = client.request("GET", "/watch", params={"prefix": self._prefix, "initial": True}, headers=headers,
-                                  stream=True, timeout=timeout, retry_for=retry_for, deadline=self._limit.left())
-        with _checked(response), socket.fromfd(response.raw.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
-            self._socket, self._descriptor, self._pid = copy, response.raw.fileno(), os.getpid()
-            _streams.add(self)
-            try:
-                yield _chunks(response, lambda: 0 if self._has_ended() else min(timeout, self._limit.left()))
-            finally:
-                _streams.discard(self)
-                self.hang_up()  # a forked process may have a copy of the socket
+        response = await client._exchange("GET", "/watch", params={"prefix": self._prefix, "initial": True},
+                                          headers=headers, stream=True, timeout=self._timeout, retry_for=retry_for,
+                                          deadline=self._limit.left())
+        self._body = client._runtime.body(_checked(response))
+        self._server, self._pid = client._rotation.server, os.getpid()
+        self._parser = _Events()
+        self._events: Iterator[dict[str, str]] = iter(())  # that have arrived
+        _streams.add(self)
+        return self._body
 
-    def _revisions(self, events: Iterator[dict[str, str]]) -> Iterator[Changes]:
+    async def _read_revision(self, body: _Body | _Link) -> Changes | None:
+        """Returns None at the end of the response."""
         changes: Changes = {}
-        for event in events:
-            kind = event.get("event")
-            if kind == "reset":
-                changes, self._last_id = dict.fromkeys(self._keys), "0"
-                continue
-            if kind in ("put", "delete"):
-                fields = json.loads(event["data"])
-                changes[_text(fields, "key")] = _text(fields, "value") if kind == "put" else None
-            if not event.get("id", "").isdigit():  # an id such as 12.3 is inside a transaction
-                continue
-            for key, value in changes.items():
-                (self._keys.discard if value is None else self._keys.add)(key)
-            self._last_id, self._limit = event["id"], _Deadline(math.inf)
-            self._may_fail = self._is_interrupted = False
-            if changes or self._is_first:
-                self._is_first = False
-                yield changes
-            if self._has_ended() or self._pid != os.getpid():
-                return
-            changes = {}
+        while not self._has_ended() and self._pid == os.getpid():
+            for event in self._events:
+                kind = event.get("event")
+                if kind == "reset":
+                    changes, self._last_id = dict.fromkeys(self._keys), "0"
+                    continue
+                if kind in ("put", "delete"):
+                    fields = json.loads(event["data"])
+                    changes[_text(fields, "key")] = _text(fields, "value") if kind == "put" else None
+                # An id such as 12.3 is inside a transaction.
+                if event.get("id", "").isdigit() and self._complete(event["id"], changes):
+                    return changes
+            if not (chunk := await body.read(min(self._timeout, self._limit.left()))):
+                break
+            self._events = self._parser.parse(chunk)
+        return None
+
+    def _complete(self, event_id: str, changes: Changes) -> bool:
+        """Notes the end of a revision, and returns whether the program gets its changes."""
+        for key, value in changes.items():
+            (self._keys.discard if value is None else self._keys.add)(key)
+        self._last_id, self._limit = event_id, _Deadline(math.inf)
+        was_first, self._is_first = self._is_first, False
+        self._may_fail = self._is_interrupted = False
+        return was_first or bool(changes)
+
+
+def _revisions(stream: _Stream) -> Generator[Changes, None, None]:
+    """As a generator, it frees the connection when a program drops the watch."""
+    try:
+        while (changes := _run(stream.next())) is not None:
+            yield changes
+    finally:
+        stream.disconnect()
 
 
 class Watch(Iterator[Changes], contextlib.AbstractContextManager["Watch"]):
-    def __init__(self, stream: _Stream, deadline: float | None = None) -> None:
-        self._stream, self._changes = stream, stream.changes(deadline)
+    def __init__(self, stream: _Stream) -> None:
+        self._stream, self._changes = stream, _revisions(stream)
 
     def __next__(self) -> Changes:
         return next(self._changes)
@@ -947,6 +1443,27 @@ class Watch(Iterator[Changes], contextlib.AbstractContextManager["Watch"]):
         self.close()
 
 
+class AsyncWatch(AsyncIterator[Changes], contextlib.AbstractAsyncContextManager["AsyncWatch"]):
+    def __init__(self, stream: _Stream) -> None:
+        self._stream = stream
+
+    async def __anext__(self) -> Changes:
+        if (changes := await self._stream.next()) is None:
+            raise StopAsyncIteration
+        return changes
+
+    async def close(self) -> None:
+        """Frees the connection. A loop over the watch ends, also in another task."""
+        self._stream.is_closed = True
+        self._stream.disconnect()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __del__(self) -> None:
+        self._stream.disconnect()
+
+
 class _Follower:
     """What keeps a cache current in one process."""
 
@@ -955,38 +1472,26 @@ class _Follower:
         self.starting = threading.RLock()  # on_change reads the cache meanwhile
         self.is_starting = self.has_started = False
         self.is_used = False  # this process has created or read the cache
-        self.has_notified = threading.Event()
         self._parent = multiprocessing.parent_process()
 
     def is_wanted(self) -> bool:
         return self.is_used or multiprocessing.parent_process() is self._parent
 
 
-class Cache(contextlib.AbstractContextManager["Cache"]):
-    """During an outage, it has the last state. If it can no longer follow, each read raises an Error. A forked
-    process lists the keys again, and has a thread of its own. If multiprocessing or a callback has started that
-    process, this happens at its first read."""
+class _Cache:
+    """During an outage, it has the last state. If it can no longer follow, each read raises an Error."""
 
-    def __init__(self, client: Client, prefix: str | bytes, on_change: Callable[["Cache"], object],
-                 on_error: Callable[[Exception], object] | None, deadline: float | None) -> None:
-        if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
-            raise Error("a cache needs a thread: start uWSGI with --enable-threads")
+    def __init__(self, client: _Client, prefix: str | bytes, on_change: Callable[[Any], object],
+                 on_error: Callable[[Exception], object] | None) -> None:
         self._client, self._prefix, self._on_change, self._on_error = client, prefix, on_change, on_error
-        self._watch = client.watch(prefix, **{} if deadline is None else {"deadline": deadline})
-        self._values = {key: value for key, value in next(self._watch).items() if value is not None}
+        self._watch: Any = None  # a subclass of the client may return a generator
+        self._values: dict[str, str] = {}
         self._follower = _PerProcess(_Follower)
         self._follower.get().is_used = True
         self._must_notify = True  # on_change has not seen these values
         self._unfinished: Changes = {}  # that a fork has interrupted
         self._failure = ""  # of on_change; the next change clears it
         self._end = ""  # why it has stopped permanently
-        if _is_uwsgi_loading():
-            self._watch.close()
-            self._notify()
-            _in_each_uwsgi_worker(self._start_late)
-        else:
-            self._start(is_continued=False)
-            self._follower.get().has_notified.wait(client._timeout)  # on_change may itself wait for the caller
 
     def get(self, key: str | bytes) -> str | None:
         with self._checked_mutex():
@@ -997,90 +1502,39 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
         with self._checked_mutex():
             return dict(self._values)
 
-    def close(self) -> None:
-        """Ends the thread, and frees the connection."""
-        self._end = self._end or "it is closed"
-        _caches.discard(self)
-        with contextlib.suppress(ValueError):  # the generator of a subclass is running
-            self._watch.close()
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
     def _checked_mutex(self) -> threading.Lock:
         follower = self._follower.get()
-        if not (follower.is_used and follower.has_started) and not _is_uwsgi_loading():
+        if not (follower.is_used and follower.has_started):
             self._start_late()
         if reason := self._end or self._failure:
             raise Error(f"the cache has stopped: {reason}")
         return follower.mutex
 
-    def _start(self, is_continued: bool = True, delay: float = 0) -> None:
-        if self._unfinished:
-            self._apply(self._unfinished)
-        if is_continued:
-            self._watch = Watch(_Stream(self._client, self._prefix, self._values))
-        follower = self._follower.get()
-        _caches.add(self)
-        with follower.starting:
-            _in_background(self._follow, follower, self._watch, is_continued, delay)
-            follower.has_started = True  # without a thread, the next read tries again
-
     def _start_late(self) -> None:
-        """The inherited values may be days old. A stale read renews them, also without a quorum."""
-        follower = self._follower.get()
-        with follower.starting:
-            follower.is_used = True
-            if follower.is_starting or follower.has_started or self._end:
-                return
-            follower.is_starting = True
-            try:
-                timeout = self._client._timeout
-                keys, _ = self._client._range(2 * timeout, timeout / 3, prefix=to_bytes(self._prefix), stale=True)
-                self._replace({entry.key: entry.value for entry in map(_entry, keys)})
-                self._notify()
-            except Error as error:
-                _log.warning("the cache begins with the values of the parent process: %s", error)
-            finally:
-                follower.is_starting = False
-                self._start()
+        raise Error("the cache belongs to the parent process")
 
-    def _follow(self, follower: _Follower, watch: Watch, is_continued: bool, delay: float) -> None:
-        """multiprocessing sets parent_process only after the hooks of the fork. If that takes longer than the delay,
-        an unused cache follows, but `_notify` still does nothing."""
-        time.sleep(delay)
-        with follower.starting:
-            follower.has_started = follower.is_wanted()
-            if not follower.has_started:
-                _caches.discard(self)
-                return
+    async def _load(self, deadline: float | None) -> None:
+        client: Any = self._client
+        self._watch = client.watch(self._prefix, **{} if deadline is None else {"deadline": deadline})
+        self._replace(await client._runtime.next(self._watch))
+
+    async def _follow(self, follower: _Follower, watch: Any, has_notified: _AnyLatch, is_continued: bool) -> None:
         try:
-            self._notify()
-            follower.has_notified.set()
-            for changes in watch:
+            await self._notify()
+            has_notified.set()
+            while (changes := await self._client._runtime.next(watch)) is not None:
                 if self._end or follower is not self._follower.get():  # the latter after a fork
                     break
-                if is_continued:  # these are all keys
-                    self._replace({key: value for key, value in changes.items() if value is not None})
-                else:
-                    self._apply(changes)
+                (self._replace if is_continued else self._apply)(changes)  # a continued watch begins with all keys
                 is_continued = False
-                self._notify()
+                await self._notify()
         except Exception as error:
             self._end = repr(error)
-            if str(error) != _CLOSED and not self._report(error):
+            if str(error) != _CLOSED and not await self._report(error):
                 _log.exception("the cache has stopped")
-        except BaseException as error:  # such as sys.exit in a callback, which ends only this thread
-            if follower is self._follower.get():
-                self._end = repr(error)
-                _log.exception("the cache has stopped")
-                self._report(Error(f"the cache has stopped: {error!r}"))
-        finally:
-            follower.has_notified.set()
-            if follower is self._follower.get():
-                self.close()
 
-    def _replace(self, values: dict[str, str]) -> None:
+    def _replace(self, changes: Mapping[str, str | None]) -> None:
+        values = {key: value for key, value in changes.items() if value is not None}
         self._must_notify |= values != self._values
         self._values, self._unfinished = values, {}
 
@@ -1094,57 +1548,164 @@ class Cache(contextlib.AbstractContextManager["Cache"]):
                     self._values[key] = value
         self._unfinished = {}
 
-    def _notify(self) -> None:
+    async def _notify(self) -> None:
         if not self._must_notify or self._end or not self._follower.get().is_wanted():
             return
-        self._failure, outer, _notifying.cache = "", getattr(_notifying, "cache", None), self
+        self._failure = ""
         try:
-            self._on_change(self)
+            await self._client._runtime.result(self._call_on_change())
         except Exception as error:
-            if not self._end and not self._report(error):
+            if not self._end and not await self._report(error):
                 self._failure = f"on_change has raised {error!r}; it resumes with the next change"
                 _log.exception("the cache has stopped until the next change")
-        finally:
-            _notifying.cache = outer
         self._must_notify = False
 
-    def _report(self, error: Exception) -> bool:
+    def _call_on_change(self) -> object:
+        return self._on_change(self)
+
+    async def _report(self, error: Exception) -> bool:
         """Returns whether the program has handled the error."""
         try:
             if self._on_error:
-                self._on_error(error)
+                await self._client._runtime.result(self._on_error(error))
                 return True
         except Exception:
             _log.exception("on_error has failed")
         return False
 
 
+class AsyncCache(_Cache, contextlib.AbstractAsyncContextManager["AsyncCache"]):
+    """A task keeps it current."""
+
+    async def close(self) -> None:
+        """Ends the task, and frees the connection."""
+        self._end = self._end or "it is closed"
+        if isinstance(self._watch, AsyncWatch):  # the generator of a subclass ends at its next change
+            await self._watch.close()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def _open(self, deadline: float | None) -> "AsyncCache":
+        has_notified = _AsyncLatch()
+        try:
+            await self._load(deadline)
+            self._follower.get().has_started = True
+            self._client._runtime.spawn(self._run_task, has_notified)
+            await has_notified.wait(self._client._timeout)  # on_change may itself wait for the caller
+        except BaseException:
+            await self.close()
+            raise
+        return self
+
+    async def _run_task(self, has_notified: _AsyncLatch) -> None:
+        try:
+            await self._follow(self._follower.get(), self._watch, has_notified, is_continued=False)
+        finally:
+            has_notified.set()
+            await self.close()
+
+
+class Cache(_Cache, contextlib.AbstractContextManager["Cache"]):
+    """A thread keeps it current. A forked process lists the keys again, and has a thread of its own. If
+    multiprocessing or a callback has started that process, this happens at its first read."""
+
+    def __init__(self, client: Client, prefix: str | bytes, on_change: Callable[["Cache"], object],
+                 on_error: Callable[[Exception], object] | None, deadline: float | None) -> None:
+        if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
+            raise Error("a cache needs a thread: start uWSGI with --enable-threads")
+        super().__init__(client, prefix, on_change, on_error)
+        _run(self._load(deadline))
+        if _is_uwsgi_loading():
+            self._watch.close()
+            _run(self._notify())
+            _in_each_uwsgi_worker(self._start_late)
+        else:
+            _run(self._start(is_continued=False).wait(client._timeout))  # on_change may itself wait for the caller
+
+    def close(self) -> None:
+        """Ends the thread, and frees the connection."""
+        self._end = self._end or "it is closed"
+        _caches.discard(self)
+        with contextlib.suppress(ValueError):  # the generator of a subclass is running
+            self._watch.close()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _start(self, is_continued: bool = True, delay: float = 0) -> _Latch:
+        """The result is set once on_change has seen the values."""
+        if self._unfinished:
+            self._apply(self._unfinished)
+        if is_continued:
+            self._watch = Watch(_Stream(self._client, self._prefix, known_keys=self._values))
+        follower, has_notified = self._follower.get(), _Latch()
+        _caches.add(self)
+        with follower.starting:
+            self._client._runtime.spawn(self._run_thread, follower, self._watch, has_notified, is_continued, delay)
+            follower.has_started = True  # without a thread, the next read tries again
+        return has_notified
+
+    def _start_late(self) -> None:
+        """The inherited values may be days old. A stale read renews them, also without a quorum."""
+        if _is_uwsgi_loading():
+            return
+        follower = self._follower.get()
+        with follower.starting:
+            follower.is_used = True
+            if follower.is_starting or follower.has_started or self._end:
+                return
+            follower.is_starting = True
+            try:
+                timeout = self._client._timeout
+                keys, _ = _run(self._client._range(2 * timeout, timeout / 3, prefix=to_bytes(self._prefix), stale=True))
+                self._replace({entry.key: entry.value for entry in map(_entry, keys)})
+                _run(self._notify())
+            except Error as error:
+                _log.warning("the cache begins with the values of the parent process: %s", error)
+            finally:
+                follower.is_starting = False
+                self._start()
+
+    async def _run_thread(self, follower: _Follower, watch: Watch, has_notified: _Latch, is_continued: bool,
+                          delay: float) -> None:
+        """multiprocessing sets parent_process only after the hooks of the fork. If that takes longer than the delay,
+        an unused cache follows, but `_notify` still does nothing."""
+        time.sleep(delay)
+        with follower.starting:
+            follower.has_started = follower.is_wanted()
+            if not follower.has_started:
+                _caches.discard(self)
+                return
+        try:
+            await self._follow(follower, watch, has_notified, is_continued)
+        except BaseException as error:  # such as sys.exit in a callback, which ends only this thread
+            if follower is self._follower.get():
+                self._end = repr(error)
+                _log.exception("the cache has stopped")
+                await self._report(Error(f"the cache has stopped: {error!r}"))
+        finally:
+            has_notified.set()
+            if follower is self._follower.get():
+                self.close()
+
+    def _call_on_change(self) -> object:
+        outer, _notifying.cache = getattr(_notifying, "cache", None), self
+        try:
+            return self._on_change(self)
+        finally:
+            _notifying.cache = outer
+
+
 # ---- leases and locks ----
 
-class _Latch:
-    """Like an Event, but a signal handler can set it while its own thread is in `set` or `wait`."""
-
-    def __init__(self) -> None:
-        self.is_set = False
-        self._tokens: queue.SimpleQueue[None] = queue.SimpleQueue()
-
-    def set(self) -> None:
-        self.is_set = True
-        self._tokens.put(None)
-
-    def wait(self, timeout: float | None) -> bool:
-        with contextlib.suppress(queue.Empty):
-            self._tokens.put(self._tokens.get(not self.is_set, timeout and max(timeout, 0)))  # for the next thread
-        return self.is_set
-
-
 class _Renewed:
-    """A lease that a thread renews. It belongs to the process that has created it."""
+    """A lease that a thread or task renews. It belongs to the process that has created it."""
 
-    def __init__(self, client: Client, lease: int, ttl: float) -> None:
+    def __init__(self, client: _Client, lease: int, ttl: float) -> None:
         self._client, self._id, self._ttl, self._pid = client, lease, ttl, os.getpid()
         self.valid_until = 0.0  # on the clock of time.monotonic
-        self._has_ended = _Latch()
+        self._has_ended = client._runtime.Latch()
         self._has_reported_loss = False
 
     def check(self) -> None:
@@ -1155,32 +1716,33 @@ class _Renewed:
             self._has_reported_loss = True
             raise LockLost("the lease may have expired")
 
-    def renew(self, *, deadline: float | None = None) -> bool:
+    async def _renew(self, *, deadline: float | None = None) -> bool:
         """Renews the lease now, and returns whether it still exists."""
         sent = time.monotonic()  # the TTL counts from here, because the response may be late
-        response = self._client.request("POST", f"/leases/{self._id}", timeout=min(self._ttl / 5, 3), deadline=deadline)
+        response = await self._client._exchange("POST", f"/leases/{self._id}", timeout=min(self._ttl / 5, 3),
+                                                deadline=deadline)
         if response.status_code == 404:
             self.valid_until = 0
             return False
         self.valid_until, self._has_reported_loss = sent + _checked(response).json()["ttl_s"], False
         return True
 
-    def _begin(self, sent: float, limit: _Deadline) -> bool:
+    async def _begin(self, sent: float, limit: _Deadline) -> bool:
         """The lease was granted at some time after `sent`. Returns whether it still exists."""
         self.valid_until = sent + self._ttl
-        return time.monotonic() < sent + self._ttl / 10 or self.renew(deadline=limit.left())
+        return time.monotonic() < sent + self._ttl / 10 or await self._renew(deadline=limit.left())
 
     def _start_renewals(self) -> None:
         self._client._connections.get().leases[self._id] = self
-        _in_background(self._keep_alive)
+        self._client._runtime.spawn(self._keep_alive)
 
-    def _keep_alive(self) -> None:
+    async def _keep_alive(self) -> None:
         """A lease does not age in an outage. With any other failure, it is lost once its TTL has passed."""
         exists, has_warned = True, False
         try:
-            while exists and not self._has_ended.wait(self._ttl / 10) and self._pid == os.getpid():
+            while exists and not await self._has_ended.wait(self._ttl / 10) and self._pid == os.getpid():
                 try:
-                    exists, has_warned = self.renew(deadline=self._ttl), False
+                    exists, has_warned = await self._renew(deadline=self._ttl), False
                 except Exception as error:
                     status = error.status if isinstance(error, Error) else 0
                     if isinstance(error, Unavailable) and not _is_refusal(status):
@@ -1191,83 +1753,134 @@ class _Renewed:
         finally:
             self._has_ended.set()
 
-    def _release(self, path: str, deadline: float | None, **params: int) -> bool:
+    async def _release(self, path: str, deadline: float | None, **params: int) -> bool:
         """Returns whether the lease was lost before. If no node responds, the clock decides."""
         if self._pid != os.getpid():
             return False
-        valid_until, ended = self.valid_until, time.monotonic()
+        client, valid_until, ended = self._client, self.valid_until, time.monotonic()
         self._has_ended.set()
-        limit = self._client._deadline(deadline)
-        status = self._delete(path, params, min(self._ttl, self._client._retry_for), limit.left())
-        self._client._connections.get().leases.pop(self._id, None)  # until now, Client.close would have helped
-        if not status and limit.end < math.inf:  # a lease does not age in an outage, so it would outlast that
+        limit, status = client._deadline(deadline), None
+        try:
+            if not isinstance(sys.exc_info()[1], asyncio.CancelledError):
+                status = await self._delete(path, params, min(self._ttl, client._retry_for), limit.left())
+        finally:
+            if isinstance(sys.exc_info()[1], asyncio.CancelledError):  # before or during the request
+                await client._clean_up(limit, self._delete, path, params, client._retry_for, math.inf)
+        if status == 0 and limit.end < math.inf:  # a lease does not age in an outage, so it would outlast that
             with contextlib.suppress(RuntimeError):  # Python is exiting
-                _in_background(self._delete, path, params, self._client._retry_for, math.inf)
+                client._runtime.spawn(self._delete, path, params, client._retry_for, math.inf)
         was_revoked = status == 404 and time.monotonic() < valid_until
         return was_revoked or (status != 200 and ended >= valid_until)
 
-    def _delete(self, path: str, params: dict[str, int], retry_for: float, left: float) -> int:
+    async def _delete(self, path: str, params: dict[str, int], retry_for: float, left: float) -> int:
         try:
-            return self._client.request("DELETE", path, params=params, retry_for=retry_for, deadline=left).status_code
+            response = await self._client._exchange("DELETE", path, params=params, retry_for=retry_for, deadline=left)
+            status = response.status_code
         except (Error, OSError):  # such as a missing file of the CA
-            return 0
+            status = 0
+        self._client._connections.get().leases.pop(self._id, None)  # until now, Client.close would have helped
+        return status
 
 
-class Lease(_Renewed, contextlib.AbstractContextManager["Lease"]):
+class _Lease(_Renewed):
     @property
     def id(self) -> int:
         return self._id
 
-    def wait(self, timeout: float | None = None) -> bool:
-        """Waits until the lease is lost or closed, and returns whether it is. An outage alone is no loss."""
-        return self._pid != os.getpid() or self._has_ended.wait(timeout)
-
-    def close(self, *, deadline: float | None = None) -> None:
-        """Revokes the lease, which deletes its keys."""
+    async def _revoke(self, deadline: float | None) -> None:
         if self._id in self._client._connections.get().leases:
-            self._release(f"/leases/{self._id}", deadline)
+            await self._release(f"/leases/{self._id}", deadline)
+
+
+class AsyncLease(_Lease, contextlib.AbstractAsyncContextManager["AsyncLease"]):
+    renew = _Renewed._renew
+
+    async def wait(self: _Lease, timeout: float | None = None) -> bool:
+        """Waits until the lease is lost or closed, and returns whether it is. An outage alone is no loss."""
+        return self._pid != os.getpid() or await self._has_ended.wait(timeout)
+
+    async def close(self: _Lease, *, deadline: float | None = None) -> None:
+        """Revokes the lease, which deletes its keys."""
+        await self._revoke(deadline)
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class Lease(_Lease, contextlib.AbstractContextManager["Lease"]):
+    renew = _blocking(_Renewed._renew)
+    wait = _blocking(AsyncLease.wait)
+    close = _blocking(AsyncLease.close)
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
 
-class Lock(_Renewed):
-    def __init__(self, client: Client, fence: int, lease: int, ttl: float) -> None:
+class _Lock(_Renewed):
+    def __init__(self, client: _Client, path: str, fence: int, lease: int, ttl: float) -> None:
         super().__init__(client, lease, ttl)
-        self.fence, self.lease = fence, lease
+        self._path, self.fence, self.lease = path, fence, lease
+
+    def _hold(self) -> None:
+        if self._client._is_closed:
+            raise Error(_CLOSED)
+        self._start_renewals()
+
+    async def _unlock(self, deadline: float | None) -> bool:
+        return await self._release(self._path, deadline, lease=self.lease)
+
+    def _report(self, was_lost: bool) -> None:
+        if was_lost and not self._has_reported_loss:
+            raise LockLost("the lock was lost before the end of its block, so another client may have held it")
+
+
+class AsyncLock(_Lock):
+    renew = _Renewed._renew
+
+
+class Lock(_Lock):
+    renew = _blocking(_Renewed._renew)
 
 
 class _Acquisition:
     """The requests for one lock. A node that waits is as silent as a failed one. So this hangs up regularly, checks
     the node, and asks again. The idempotency key keeps its place in the queue."""
 
-    def __init__(self, client: Client, path: str, ttl: float, owner: str, wait_until: float | None,
-                 limit: _Deadline) -> None:
-        self._client, self._path, self._ttl, self._owner = client, path, ttl, owner
-        self._wait_until, self._limit = wait_until, limit
+    def __init__(self, client: _Client, name: str | bytes, ttl: float, wait: float, owner: str | None,
+                 deadline: float | None) -> None:
+        self._client, self._ttl = client, ttl
+        self._path = "/locks/" + urllib.parse.quote(to_bytes(name), safe="").replace(".", "%2E")
+        self._owner = f"{socket.gethostname()} pid {os.getpid()}" if owner is None else owner
+        self._limit = _Deadline(max(wait, 0) + client._default_deadline if deadline is None else deadline)
+        wait_until = min(time.monotonic() + wait, math.inf if deadline is None else self._limit.last_start)
+        self._wait_until = wait_until if wait > 0 else None
         self._key, self._may_have_lease = str(uuid.uuid4()), False
 
-    def run(self) -> Lock:
+    async def run(self, kind: type[_SomeLock]) -> _SomeLock:
+        client = self._client
         try:
             while True:
-                sent, token, response = time.monotonic(), self._client._token, self._wait()
-                has_lost_place = response.status_code == 422 and token != self._client._token
+                sent, token, response = time.monotonic(), client._token, await self._wait()
+                has_lost_place = response.status_code == 422 and token != client._token
                 if response.status_code != 410 and not has_lost_place:  # 410: the lease has expired
                     granted, self._may_have_lease = _checked(response).json(), True
-                    lock = Lock(self._client, granted["fence"], granted["lease"], self._ttl)
-                    if lock._begin(sent, self._limit):
+                    lock = kind(client, self._path, granted["fence"], granted["lease"], self._ttl)
+                    if await lock._begin(sent, self._limit):
                         return lock
         except Error as error:
-            if self._may_have_lease and self._client._is_closed:  # the program may be about to exit
-                self._withdraw(math.inf)
+            if self._may_have_lease and client._is_closed:  # the program may be about to exit
+                await self._withdraw(math.inf)
             elif self._may_have_lease and isinstance(error, Unavailable) and self._limit.end < math.inf:
-                _in_background(self._withdraw, math.inf)
+                client._runtime.spawn(self._withdraw, math.inf)
             raise
         except (SystemExit, KeyboardInterrupt):  # a signal has interrupted a request
-            self._withdraw(self._client._timeout)
+            await self._withdraw(client._timeout)
+            raise
+        except asyncio.CancelledError:
+            await client._clean_up(self._limit, self._withdraw, math.inf)
             raise
 
-    def _wait(self) -> requests.Response:
+    async def _wait(self) -> requests.Response:
         client, limit = self._client, self._limit
         self._key = str(uuid.uuid4())
         while not client._is_closed:
@@ -1275,22 +1888,22 @@ class _Acquisition:
             is_last = wait < _LOCK_POLL_S
             try:
                 if is_last:
-                    return self._ask(wait, timeout=wait + client._timeout, deadline=limit.left())
-                return self._ask(wait, timeout=_LOCK_POLL_S, retry_for=1, deadline=limit.left())
+                    return await self._ask(wait, timeout=wait + client._timeout, deadline=limit.left())
+                return await self._ask(wait, timeout=_LOCK_POLL_S, retry_for=1, deadline=limit.left())
             except Unavailable as error:
                 self._may_have_lease |= error._may_be_applied
                 if is_last:
                     raise
-            client.request("GET", "/whoami", deadline=limit.left())  # the wait goes on while any node responds
+            await client._exchange("GET", "/whoami", deadline=limit.left())  # the wait goes on while any node responds
         raise Error(_CLOSED)
 
-    def _withdraw(self, deadline: float) -> None:
+    async def _withdraw(self, deadline: float) -> None:
         """Otherwise, the lock might go to this request after the outage, and block all others for its TTL."""
         with contextlib.suppress(Error):
-            lease = _checked(self._ask(0.001, deadline=deadline)).json()["lease"]
-            self._client.request("DELETE", self._path, params={"lease": lease}, deadline=deadline)
+            lease = _checked(await self._ask(0.001, deadline=deadline)).json()["lease"]
+            await self._client._exchange("DELETE", self._path, params={"lease": lease}, deadline=deadline)
 
-    def _ask(self, wait: float, **options: Any) -> requests.Response:
+    async def _ask(self, wait: float, **options: Any) -> requests.Response:
         params = {"ttl": _duration(self._ttl), "wait": self._wait_until and _duration(wait), "client": self._owner}
-        return self._client.request("POST", self._path, params=params, headers={"Idempotency-Key": self._key},
-                                    **options)
+        return await self._client._exchange("POST", self._path, params=params, headers={"Idempotency-Key": self._key},
+                                            **options)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The clients' background work: when it meets an exception, when the token is rotated, and when the client is closed.
 
-usage: background.py BUILD python|typescript [CLASS[.TEST]]
+usage: background.py BUILD python|asyncio|typescript [CLASS[.TEST]]
 """
 import pathlib
 import shutil

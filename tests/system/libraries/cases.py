@@ -1,4 +1,4 @@
-"""What the tests of single calls share. Their arguments are BUILD python|typescript [CLASS[.TEST]]."""
+"""What the tests of single calls share. Their arguments are BUILD python|asyncio|typescript [CLASS[.TEST]]."""
 import contextlib
 import functools
 import http.server
@@ -47,6 +47,14 @@ class Case(unittest.TestCase):
         with self.assertRaisesRegex(Failure, text) as caught:
             yield
         self.assertRegex(caught.exception.kind, f"^({kind})$", caught.exception)
+
+    def check_types(self, name, text, *command):
+        pathlib.Path(FOLDER.name, name).write_text(textwrap.dedent(text))
+        done = subprocess.run([*command, name], cwd=FOLDER.name, stdout=subprocess.PIPE, text=True)
+        self.assertEqual(done.returncode, 0, done.stdout)
+
+    def mypy(self, text):
+        self.check_types("typed.py", text, "mypy", "--strict", "--follow-imports=silent", "--ignore-missing-imports")
 
     def server(self, respond, port=0):
         """Its `requests` are the methods and the tokens. `respond` returns a status, headers and perhaps a body,
@@ -111,7 +119,7 @@ class Secure(Case):
     def program(self, text, first="", **environment):
         """Runs a program with `conuredb`, the client `db` and `key`, after the line `first`. It must exit by itself.
         Returns its output."""
-        if LANGUAGE == "python":
+        if LANGUAGE != "typescript":
             name, start = "program.py", f"import conuredb\ndb, key = conuredb.Client(), {self.key!r}\n"
         else:
             name, start = "program.ts", ("import assert from 'node:assert/strict';\n"

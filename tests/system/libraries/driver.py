@@ -31,6 +31,9 @@ def plain(value):
 
 
 class Driver:
+    def __init__(self, new_client):
+        self.new_client = new_client
+
     def __getattr__(self, name):
         return getattr(self.db, name)
 
@@ -61,7 +64,7 @@ class Driver:
     def connect(self, cert=None, key=None, token_file=None, **options):
         if token_file:
             options["token"] = pathlib.Path(token_file).read_text
-        self.db = conuredb.Client(cert=cert and (cert, key), **options)
+        self.db = self.new_client(cert=cert and (cert, key), **options)
 
     def request(self, method, path):
         return self.db.request(method, path).status_code
@@ -133,10 +136,14 @@ class Driver:
         self.block.close()
 
 
-if __name__ == "__main__":
-    driver = Driver()
+def serve(new_client):
+    driver = Driver(new_client)
     for name, arguments, options in map(json.loads, sys.stdin):
         try:
             report(result=driver.call(name, arguments, options))
         except Exception as error:
             report(error=failure(error))
+
+
+if __name__ == "__main__":
+    serve(conuredb.Client)

@@ -43,6 +43,13 @@ def python(folder):
     return lambda name: [sys.executable, "-B", f"{folder}/{name}.py"]
 
 
+def asyncio(folder):
+    """The driver uses AsyncClient."""
+    command = python(folder)
+    shutil.copy(HERE / "async_driver.py", folder)
+    return lambda name: command("async_driver" if name == "driver" else name)
+
+
 def require_node():
     if not shutil.which("node") or int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 26:
         install.skip("the PATH has no Node.js 26")
@@ -61,7 +68,7 @@ def tsc(build):
     return [modules / ".bin/tsc", "--noEmit", "--allowImportingTsExtensions", "--typeRoots", modules / "@types"]
 
 
-LANGUAGES = {"python": python, "typescript": typescript}
+LANGUAGES = {"python": python, "asyncio": asyncio, "typescript": typescript}
 
 
 class Failure(Exception):

@@ -4,14 +4,11 @@
 usage: programs.py BUILD python|typescript [CLASS[.TEST]]
 """
 import contextlib
-import pathlib
 import socket
-import subprocess
-import textwrap
 
 from support.lib.node import Node
 from support.lib.ports import free_ports
-from system.libraries.cases import BUILD, FOLDER, PKI, Secure, main, only_in
+from system.libraries.cases import BUILD, PKI, Secure, main, only_in
 from system.libraries.languages import tsc
 from system.libraries.tunnel import Tunnel
 
@@ -23,19 +20,11 @@ class Program(Secure):
         super().setUp()
         self.nowhere = f"https://127.0.0.1:{free_ports(1)[0]}"
 
-    def check_types(self, name, text, *command):
-        pathlib.Path(FOLDER.name, name).write_text(textwrap.dedent(text))
-        done = subprocess.run([*command, name], cwd=FOLDER.name, stdout=subprocess.PIPE, text=True)
-        self.assertEqual(done.returncode, 0, done.stdout)
-
 
 @only_in("python")
 class Python(Program):
     def run_python(self, text, **environment):
         return super().run_python(text, **{"REQUESTS_CA_BUNDLE": PKI.ca} | environment)
-
-    def mypy(self, text):
-        self.check_types("typed.py", text, "mypy", "--strict", "--follow-imports=silent", "--ignore-missing-imports")
 
     def test_subclass_without_deadlines(self):
         self.assertEqual(self.run_python("""
