@@ -757,7 +757,7 @@ def _after_fork() -> None:
     while _streams:
         _streams.pop().disown()
     if forking := getattr(_notifying, "cache", None):
-        forking._on_change = lambda _: None
+        forking._mute()
     for cache in _caches.copy():
         if isinstance(cache._watch, Watch):  # under gevent, the parent's thread also runs here
             cache._watch._stream.is_closed = True
@@ -765,8 +765,41 @@ def _after_fork() -> None:
             cache._must_notify = False
         if forking:
             _caches.discard(cache)
-        else:  # a server's worker may use only on_change, so its cache cannot wait for the first read
+        elif not _is_fork_server():  # a server's worker may use only on_change, so it cannot wait for the first read
             cache._start(delay=_FORK_S)
+
+
+def _is_fork_server() -> bool:
+    """The fork server of multiprocessing imports the program again, only so that its children inherit the modules.
+    Such a child has no parent_process either, until it has loaded its task."""
+    has_its_command = any("from multiprocessing.forkserver import" in word for word in sys.orig_argv)
+    return has_its_command and not multiprocessing.parent_process()
+
+
+@contextlib.contextmanager
+def _without_new_processes() -> Iterator[None]:
+    """multiprocessing sets this mark itself while it imports the main module, but not for other preloaded modules."""
+    process = vars(multiprocessing.current_process())
+    was_set, process["_inheriting"] = process.get("_inheriting"), True
+    try:
+        yield
+    finally:
+        process["_inheriting"] = was_set
+
+
+class _Starter:
+    """Does the job of `_after_fork` for the start methods forkserver and spawn. The thread that starts a process
+    pickles this object, and the new process loads it after importing the program."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        cache = getattr(_notifying, "cache", None)
+        return (_mute_caches, (cache._identity,)) if cache else (tuple, ())
+
+
+def _mute_caches(identity: object) -> None:
+    for cache in _caches.copy():
+        if cache._identity == identity:
+            cache._mute()
 
 
 def _is_uwsgi_loading() -> bool:
@@ -1615,11 +1648,17 @@ class Cache(_Cache, contextlib.AbstractContextManager["Cache"]):
         if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
             raise Error("a cache needs a thread: start uWSGI with --enable-threads")
         super().__init__(client, prefix, on_change, on_error)
+        self._identity = prefix, getattr(on_change, "__qualname__", "")  # the same after another import
         _run(self._load(deadline))
         if _is_uwsgi_loading():
             self._watch.close()
             _run(self._notify())
             _in_each_uwsgi_worker(self._start_late)
+        elif _is_fork_server():
+            self._watch.close()
+            with _without_new_processes():
+                _run(self._notify())
+            _caches.add(self)
         else:
             _run(self._start(is_continued=False).wait(client._timeout))  # on_change may itself wait for the caller
 
@@ -1648,7 +1687,7 @@ class Cache(_Cache, contextlib.AbstractContextManager["Cache"]):
 
     def _start_late(self) -> None:
         """The inherited values may be days old. A stale read renews them, also without a quorum."""
-        if _is_uwsgi_loading():
+        if _is_uwsgi_loading() or _is_fork_server():
             return
         follower = self._follower.get()
         with follower.starting:
@@ -1690,11 +1729,20 @@ class Cache(_Cache, contextlib.AbstractContextManager["Cache"]):
                 self.close()
 
     def _call_on_change(self) -> object:
+        process = vars(multiprocessing.current_process())
+        process.get("_config", {})["conuredb"] = _Starter()  # each new Process gets a copy of this dictionary
         outer, _notifying.cache = getattr(_notifying, "cache", None), self
         try:
             return self._on_change(self)
+        except RuntimeError as error:
+            if type(error) is RuntimeError and process.get("_inheriting"):
+                return None  # multiprocessing starts no process while it imports the program, and none is wanted
+            raise
         finally:
             _notifying.cache = outer
+
+    def _mute(self) -> None:
+        self._on_change = lambda _: None
 
 
 # ---- leases and locks ----

@@ -8,7 +8,7 @@ import socket
 
 from support.lib.node import Node
 from support.lib.ports import free_ports
-from system.libraries.cases import BUILD, PKI, Secure, main, only_in
+from system.libraries.cases import BUILD, FOLDER, PKI, Secure, main, only_in
 from system.libraries.languages import tsc
 from system.libraries.tunnel import Tunnel
 
@@ -65,6 +65,13 @@ class Python(Program):
             with unittest.mock.patch.object(conuredb.Client, "request", return_value=response) as request:
                 assert db.put(key, "1") == 7 and request.call_args.args == ("PUT", "/kv")
             assert db.get(key) is None""")
+
+    def test_mock_of_the_client_is_not_asynchronous(self):
+        self.run_python("""
+            import inspect, unittest.mock
+            for mock in unittest.mock.Mock(spec=conuredb.Client), unittest.mock.create_autospec(db):
+                assert not inspect.isawaitable(mock.get(key))
+            assert "stale" in inspect.signature(db.get).parameters and "quorum" in db.get.__doc__""")
 
     def test_types_of_reassigned_results(self):
         self.mypy("""
@@ -216,6 +223,57 @@ class Python(Program):
                 worker.start()
                 worker.join()
                 sys.exit(worker.exitcode)""")
+
+    def with_start_method(self, method, text):
+        """The fork server of an older Python fails to import __main__, so it gets the program as a module."""
+        return self.run_python(f"""
+            import multiprocessing
+            context = multiprocessing.get_context({method!r})
+            context.set_forkserver_preload(["program" if sys.version_info < (3, 14) else "__main__"])""" + text,
+                               PYTHONPATH=FOLDER.name)
+
+    def test_pool_of_a_fork_server_beside_a_cache(self):
+        self.assertEqual(self.with_start_method("forkserver", """
+            def threads(pid):
+                return len(os.listdir(f"/proc/{pid}/task"))
+            def idle_threads():
+                time.sleep(0.5)  # in which it would have started the cache
+                return threads(os.getppid()), threads("self"), seen
+            def follow():
+                first = cache.get(key)
+                db.put(key, "2")
+                until(lambda: seen[-1] == "2")
+                return first, seen
+            seen = []
+            cache = db.cache(key, lambda cache: seen.append(cache.get(key)))
+            if __name__ == "__main__":
+                with context.Pool(1) as pool:
+                    pool.apply(abs, [0])
+                    db.put(key, "1")
+                    print(pool.apply(idle_threads), pool.apply(follow))"""), "(1, 1, [None]) ('1', [None, '1', '2'])\n")
+
+    def test_on_change_starts_a_process_that_imports_the_program(self):
+        """The worker follows its cache, but starts no further worker."""
+        for method in "forkserver", "spawn":
+            self.db.delete(self.key)
+            self.assertEqual(self.with_start_method(method, """
+            def work():
+                for value in "23":
+                    db.put(key, value)
+                    until(lambda: cache.get(key) == value)
+            def on_change(cache):
+                if multiprocessing.parent_process():
+                    print("the worker has run on_change", flush=True)
+                elif cache.get(key) == "1":
+                    (worker := context.Process(target=work)).start()
+                    workers.append(worker)
+            workers = []
+            cache = db.cache(key, on_change)
+            if __name__ == "__main__":
+                db.put(key, "1")
+                until(lambda: workers)
+                workers[0].join()
+                sys.exit(workers[0].exitcode)"""), "")
 
     def test_worker_of_gevent(self):
         """gunicorn patches each worker after the fork, unless the program has done so before its imports."""
