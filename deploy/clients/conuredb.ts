@@ -296,6 +296,10 @@ class Cancellation {
     for (const action of this.#actions) action();
   }
 
+  get isIdle(): boolean {
+    return !this.#actions.size;
+  }
+
   /** Returns a function that undoes this. */
   on(action: () => void): () => void {
     if (this.isCancelled) action();
@@ -306,15 +310,22 @@ class Cancellation {
 
 const cancellations = new WeakMap<AbortSignal, Cancellation>();
 
-/** Returns a function that undoes this. */
+function cancelCalls(this: AbortSignal): void {
+  cancellations.get(this)?.cancel(this.reason);
+}
+
+/** Returns a function that undoes this. All actions share one listener, which the last one removes: with a listener, a
+ * signal from AbortSignal.any lives as long as any of its sources. */
 function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
   if (signal?.aborted) action();
   if (!signal || signal.aborted) return () => {};
-  if (!cancellations.has(signal)) {
-    cancellations.set(signal, new Cancellation());
-    signal.addEventListener('abort', () => cancellations.get(signal)?.cancel(signal.reason));
-  }
-  return cancellations.get(signal)!.on(action);
+  const cancellation = cancellations.getOrInsertComputed(signal, () => new Cancellation());
+  const forget = cancellation.on(action);
+  signal.addEventListener('abort', cancelCalls);
+  return () => {
+    forget();
+    if (cancellation.isIdle) signal.removeEventListener('abort', cancelCalls);
+  };
 }
 
 /** The deadline and the signal of a call. No attempt begins in the last moment, or a queue of calls that are about to
