@@ -1,12 +1,13 @@
 // A client for ConureDB. It needs only Node.js 26. deploy/docs/clients.md is its manual.
 //
 // Keys and values are strings, stored as UTF-8. In any other, the bytes from 0x80 on appear as lone surrogates, so
-// they survive a round trip; toBytes converts them back. A revision or lease above 2^53 is a bigint.
+// they survive a round trip; toBytes converts them back. A revision, lease or counter beyond 2^53 is a bigint.
 //
 // The source of this file is deploy/clients/conuredb.ts. SPDX-License-Identifier: MIT
 
 /// <reference types="node" />
 /// <reference lib="esnext.disposable" preserve="true" />
+import {AsyncLocalStorage} from 'node:async_hooks';
 import {readFileSync} from 'node:fs';
 import * as http from 'node:http';
 import * as https from 'node:https';
@@ -32,9 +33,17 @@ export type Changes = Map<string, string | undefined>;
 export type Compare = {key: string; exists?: boolean; revision?: number; value?: Data};
 /** As in POST /txn, so `ttl` is in seconds, or a duration such as '1500ms'. */
 export type Operation = {get: {key: string}} | {delete: {key: string}} |
-  {put: {key: string; value: Data; ttl?: number | string; lease?: number}};
-/** `entries` has one element for each get of the branch that was taken. */
+  {put: {key: string; value: Data; ttl?: number | string; lease?: number}} |
+  {increment: {key: string; by?: number | bigint; ttl?: number | string}};
+/** `entries` has one element for each get and increment of the branch that was taken. */
 export type TxnResult = {succeeded: boolean; revision: number; entries: (Entry | undefined)[]};
+/** undefined: it does not expire. */
+type Lifetime = {ttlMs: number | undefined; remainingMs: number | undefined};
+/** `lease` is undefined unless the key shares a lease. */
+export type Expiry = Lifetime & {revision: number; lease: number | undefined};
+/** `read` and `write` are prefixes of keys. */
+export type Permissions = {read: string[]; write: string[]; cluster: boolean; tokens: boolean};
+export type Token = Lifetime & Permissions & {id: string};
 /** `text` is the body, except of a stream. */
 export type Result = {response: Response; text: string};
 
@@ -74,6 +83,7 @@ export type DeleteOptions = CallOptions & Optional<{ifUnchanged: Entry; ifRevisi
 export type PutOptions = DeleteOptions & Optional<{ttlMs: number; lease: number}>;
 export type TtlOptions = CallOptions & Optional<{ttlMs: number}>;
 export type LockOptions = TtlOptions & Optional<{waitMs: number; owner: string}>;
+export type PermissionOptions = CallOptions & Optional<Permissions>;
 export type CacheOptions = CallOptions & Optional<{onError: (error: unknown) => unknown}>;
 export type RequestOptions = CallOptions & Optional<{
   query: Query; headers: Record<string, string | undefined>; body: Data;
@@ -88,7 +98,8 @@ const WIDTH_MIN = 16, WIDTH_STEP = 4; // attempts in flight after failures, and 
 const BURST_MS = 60_000, STALL_MS = 3000; // how long a queue may exceed its limit, and how long without any success
 const IDLE_MS = 5000; // until an unused connection is closed
 const TIMER_MS_MAX = 2 ** 31 - 1;
-const DEDUPLICATED = /^\/(kv|txn|leases|locks)\b/; // the routes that honour an idempotency key
+// These requests honour an idempotency key, or have the same effect each time.
+const REPEATABLE = /^(GET |HEAD |\w+ \/(kv|txn|leases|locks|ttl)\b|(PUT|DELETE) \/tokens\/)/;
 const RETRIED = [307, 408, 502, 503, 504];
 const REFUSALS = [401, 403, 422, 429, 507]; // they say nothing about an earlier attempt
 const BAD_TLS = /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA|certificate|WRONG_VERSION|wrong version|packet.length/i;
@@ -184,10 +195,21 @@ const entryOf = (fields: Json): Entry =>
 const duration = (ms?: number): string | undefined => ms === undefined ? undefined : `${Math.ceil(ms)}ms`;
 const defined = <T,>(fields: Record<string, T | undefined>): [string, T][] =>
   Object.entries(fields).filter((field): field is [string, T] => field[1] !== undefined);
+const millisecondsOf = (seconds?: number | null): number | undefined =>
+  typeof seconds === 'number' ? Math.round(1000 * seconds) : undefined;
+const lifetimeOf = (fields: Json): Lifetime =>
+  ({ttlMs: millisecondsOf(fields['ttl_s']), remainingMs: millisecondsOf(fields['remaining_s'])});
+
+/** A number beyond 2^53 may have been rounded already. */
+function amountOf(by: unknown): string {
+  if (typeof by === 'bigint' || Number.isSafeInteger(by)) return String(by);
+  throw new TypeError(`the amount must be a whole number below 2^53 or a bigint, but it is ${by}`);
+}
 
 /** A compare or an operation of a transaction, as JSON can carry it. */
 function encoded(fields: Json): Json {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => {
+    if (name === 'by' && value !== undefined) return [name, amountOf(value)];
     if (name !== 'key' && name !== 'value') return [name, typeof value === 'object' ? encoded(value) : value];
     const isText = typeof value === 'string' && !/[\0\ud800-\udfff]/u.test(value);
     return isText ? [name, value] : [`${name}_base64`, toBytes(value).toBase64()];
@@ -240,6 +262,7 @@ async function* events(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Partia
 // ---- options ----
 
 const CALL = ['deadlineMs', 'signal'], CONDITION = ['ifRevision', 'ifUnchanged', ...CALL];
+const PERMISSIONS = ['read', 'write', 'cluster', 'tokens', ...CALL];
 const CLIENT = ['servers', 'token', 'ca', 'cert', 'key', 'fetch', 'timeoutMs', 'retryForMs', 'deadlineMs',
                 'maxConnections', 'maxWaiting'];
 
@@ -670,11 +693,12 @@ type Kind = 'reads' | 'local' | 'writes' | 'deletes' | 'prefixes' | 'leases' | '
 function kindOf(method: string, target: string, body: Data | undefined): Kind {
   if (target.startsWith('/watch')) return 'watches';
   if (method === 'GET' || method === 'HEAD') return /^\/whoami$|[?&]stale=/.test(target) ? 'local' : 'reads';
+  if (target.startsWith('/ttl')) return 'reads'; // the renewal of a key needs no disk space
   if (/^\/locks\/.*[?&]wait=/.test(target)) return 'waits';
   if (method === 'DELETE' && /^\/(leases|locks)\//.test(target)) return 'releases';
   if (target.startsWith('/leases/')) return 'leases';
   if (method === 'DELETE') return /[?&]prefix=/.test(target) ? 'prefixes' : 'deletes';
-  if (target !== '/txn' || typeof body !== 'string' || /"put"\s*:/.test(body)) return 'writes';
+  if (target !== '/txn' || typeof body !== 'string' || /"(put|increment)"\s*:/.test(body)) return 'writes';
   return /"delete"\s*:/.test(body) ? 'deletes' : 'reads';
 }
 
@@ -818,8 +842,8 @@ class Call {
   }
 
   async #retry(patience: Patience): Promise<Reply> {
-    const {method} = this.#outgoing, servers = this.#cluster.servers.length;
-    const mayRepeat = method === 'GET' || method === 'HEAD' || DEDUPLICATED.test(this.#target);
+    const servers = this.#cluster.servers.length;
+    const mayRepeat = REPEATABLE.test(`${this.#outgoing.method} ${this.#target}`);
     for (let attempts = 1; ; attempts++) {
       const outcome = await this.#lane.run(() => this.#attempt(), patience, this.#abandoned);
       if (typeof outcome !== 'string') return outcome;
@@ -1251,12 +1275,67 @@ class Acquisition {
   }
 }
 
+// ---- updates ----
+
+const updating = new AsyncLocalStorage<true>(); // within the function that a program has passed to `update`
+
+/** The updates of one key that wait for their turn. That only saves conflicts, so any of them may go ahead instead. */
+class Turns {
+  readonly #waiting = new Set<(hasTurn: boolean) => void>();
+  readonly #queue = this.#waiting.values();
+  readonly #timer: ReturnType<typeof setTimeout>;
+  readonly #onEnd: () => void;
+  #hasEnded = false;
+
+  /** Its creator has the first turn. If a turn lasts for `patienceMs`, all go ahead: its owner may be waiting for one
+   * of them, or for a cluster that has failed. */
+  constructor(patienceMs: number, onEnd: () => void) {
+    this.#timer = setTimeout(() => this.#end(), patienceMs);
+    this.#onEnd = onEnd;
+  }
+
+  /** Returns whether the caller has the turn, which it must then pass on. */
+  async wait(limit: Limit): Promise<boolean> {
+    const {promise, resolve} = Promise.withResolvers<boolean>(), leave = () => {
+      this.#waiting.delete(resolve);
+      resolve(false);
+    };
+    this.#waiting.add(resolve);
+    const forgetSignal = onAbort(limit.signal, leave);
+    const forgetDeadline = new Limit(limit.lastStart - performance.now()).atEnd(leave);
+    try {
+      return await promise;
+    } finally {
+      forgetSignal();
+      forgetDeadline();
+    }
+  }
+
+  pass(): void {
+    if (!this.#waiting.size) return this.#end();
+    const admit = this.#queue.next().value!;
+    this.#waiting.delete(admit);
+    this.#timer.refresh();
+    admit(true);
+  }
+
+  #end(): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    clearTimeout(this.#timer);
+    this.#onEnd();
+    for (const admit of this.#waiting) admit(false);
+    this.#waiting.clear();
+  }
+}
+
 // ---- the client ----
 
 export class Client {
   readonly #cluster: Cluster;
   readonly #held = new Map<number, Renewed>(); // the leases of locks
   readonly #leases = new Set<Lease>();
+  readonly #updates = new Map<string, Turns>();
 
   constructor(options?: ClientOptions);
   constructor(servers: string | string[] | URL | undefined, options?: ClientOptions);
@@ -1337,16 +1416,59 @@ export class Client {
     const {deadlineMs, signal} = options, headers = onlyReads ? {'Idempotency-Key': undefined} : {};
     const reply = await this.#cluster.request('POST', '/txn', {deadlineMs, signal, body, headers});
     const {succeeded, revision, results} = jsonOf(reply);
-    const gets: Json[] = results.flatMap((step: Json) => step['get'] ?? []);
-    return {succeeded, revision, entries: gets.map((get) => get['exists'] ? entryOf(get) : undefined)};
+    const steps: Json[] = succeeded ? then : otherwise;
+    const entries = (results as Json[]).flatMap(({get, increment}, i) => {
+      if (increment) return entryOf({...increment, key: toText(toBytes(steps[i]!['increment'].key))});
+      return get ? [get.exists ? entryOf(get) : undefined] : [];
+    });
+    return {succeeded, revision, entries};
+  }
+
+  /** Adds `by` exactly once, and returns the new value, which is a bigint if a number cannot hold it. A missing key
+   * counts as 0, and is created with `ttlMs`. */
+  async increment(key: Data, by: number | bigint = 1, options: TtlOptions = {}): Promise<number | bigint> {
+    checkOptions(options, 'ttlMs', ...CALL);
+    const {deadlineMs, signal, ttlMs} = options;
+    const query = {key: nameOf(key), increment: amountOf(by), ttl: duration(ttlMs)};
+    const sum = bodyOf(checked(await this.#cluster.request('POST', '/kv', {deadlineMs, signal, query})));
+    return Number.isSafeInteger(Number(sum)) ? Number(sum) : BigInt(sum);
+  }
+
+  /** Returns undefined for a missing key. */
+  ttl(key: Data, options: CallOptions = {}): Promise<Expiry | undefined> {
+    return this.#expiry('GET', key, options);
+  }
+
+  /** Restarts the key's own TTL, without a new revision. Returns undefined for a missing key. */
+  renew(key: Data, options: CallOptions = {}): Promise<Expiry | undefined> {
+    return this.#expiry('POST', key, options);
   }
 
   /** Stores change(value) exactly once, and returns it. `change` runs again after a conflict. undefined stands for a
-   * missing key, in both directions. Without `ttlMs`, the key keeps its expiry. */
+   * missing key, in both directions. Without `ttlMs`, the key keeps its expiry. The callers of one key take turns. */
   async update<T extends string | undefined>(key: Data, change: (old: string | undefined) => T | Promise<T>,
                                              options: TtlOptions = {}): Promise<T> {
     checkOptions(options, 'ttlMs', ...CALL);
-    const {ttlMs} = options, limit = this.#cluster.limit(options);
+    const limit = this.#cluster.limit(options);
+    const work = () => this.#compareAndSwap(key, (old) => updating.run(true, change, old), options.ttlMs, limit);
+    return updating.getStore() ? work() : this.#inTurn(percentEncoded(key), limit, work); // or it could wait for itself
+  }
+
+  async #inTurn<T>(name: string, limit: Limit, work: () => Promise<T>): Promise<T> {
+    const earlier = this.#updates.get(name), cluster = this.#cluster;
+    const turns = earlier ?? new Turns(cluster.timeoutMs, () => this.#updates.delete(name));
+    this.#updates.set(name, turns);
+    const hasTurn = !earlier || await turns.wait(limit);
+    try {
+      if (earlier && cluster.isClosed) throw new Unavailable(CLOSED);
+      return await work();
+    } finally {
+      if (hasTurn) turns.pass();
+    }
+  }
+
+  async #compareAndSwap<T extends string | undefined>(key: Data, change: (old: string | undefined) => T | Promise<T>,
+                                                      ttlMs: number | undefined, limit: Limit): Promise<T> {
     const retryUntil = performance.now() + this.#cluster.retryForMs;
     for (let pauseMs = 10; ; pauseMs = Math.min(2 * pauseMs, 500)) {
       const old = await this.#read(key, limit.rest);
@@ -1382,6 +1504,16 @@ export class Client {
     }
   }
 
+  /** A wrong URL and a node with 0.10 also respond with 404, but they do so even without a key. */
+  async #expiry(method: string, key: Data, options: CallOptions): Promise<Expiry | undefined> {
+    checkOptions(options, ...CALL);
+    const cluster = this.#cluster, limit = cluster.limit(options);
+    const reply = await cluster.request(method, '/ttl', {...limit.rest, query: {key: nameOf(key)}});
+    if (reply.status === 404 && (await cluster.request('GET', '/ttl', limit.rest)).status !== 404) return undefined;
+    const fields = jsonOf(reply);
+    return {revision: fields['revision'], ...lifetimeOf(fields), lease: fields['lease']};
+  }
+
   /** A range also shows the lease, and a 404 from a wrong URL does not look like a missing key. */
   async #read(key: Data, options: GetOptions): Promise<Json | undefined> {
     const start = nameOf(key), end = isUint8Array(start) ? Buffer.concat([start, new Uint8Array(1)]) : `${start}\0`;
@@ -1412,7 +1544,8 @@ export class Client {
   }
 
   /** Yields all keys under the prefix, and then the changes of each revision. An outage only delays them. If the
-   * history has lost some, it yields all keys again, and those that were deleted. `deadlineMs` is for the first. */
+   * history has lost some, or the cluster was replaced, it yields all keys again, and those that were deleted.
+   * `deadlineMs` is for the first. */
   watch(prefix: Data, options: CallOptions = {}): Watch {
     checkOptions(options, ...CALL);
     const stream = new Stream(this.#cluster, prefix), changes = stream.changes(options);
@@ -1468,6 +1601,35 @@ export class Client {
       throw new LockLost('the lock was lost before the end of its work, so another client may have held it');
     }
     return result;
+  }
+
+  // ---- tokens ----
+
+  /** Returns the secret, which the cluster never shows again. */
+  async createToken(id: string, options: PermissionOptions & TtlOptions = {}): Promise<string> {
+    checkOptions(options, 'ttlMs', ...PERMISSIONS);
+    const {deadlineMs, signal, ttlMs, ...permissions} = options;
+    const body = JSON.stringify({id, ...permissions, ttl: duration(ttlMs)});
+    return jsonOf(await this.#cluster.request('POST', '/tokens', {deadlineMs, signal, body}))['token'];
+  }
+
+  /** Replaces all permissions. The token keeps its secret and its expiry. */
+  async changeToken(id: string, options: PermissionOptions = {}): Promise<void> {
+    checkOptions(options, ...PERMISSIONS);
+    const {deadlineMs, signal, ...permissions} = options, body = JSON.stringify(permissions);
+    checked(await this.#cluster.request('PUT', `/tokens/${percentEncoded(id)}`, {deadlineMs, signal, body}));
+  }
+
+  async deleteToken(id: string, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, ...CALL);
+    checked(await this.#cluster.request('DELETE', `/tokens/${percentEncoded(id)}`, options));
+  }
+
+  async tokens(options: CallOptions = {}): Promise<Token[]> {
+    checkOptions(options, ...CALL);
+    const listed: Json[] = jsonOf(await this.#cluster.request('GET', '/tokens', options))['tokens'];
+    return listed.map(({id, read, write, cluster, tokens, ...times}) =>
+      ({id, read, write, cluster, tokens, ...lifetimeOf(times)}));
   }
 
   // ---- requests ----
