@@ -3,7 +3,7 @@
 
 import {lines, Problem} from './api.js';
 import {bytesOf, isEqual, keyOf} from './bytes.js';
-import {isEtcdLock, isOwnLease, readLeases, wouldBecomePermanent} from './expiry.js';
+import {expiryOf, isEtcdLock, isOwnLease, readLeases, wouldBecomePermanent} from './expiry.js';
 import {readAll} from './present.js';
 import {fitTogether, transact} from './write.js';
 
@@ -36,7 +36,7 @@ async function readSources(from, isFolder) {
 }
 
 /** @param {Entry} entry */
-const hasOwnLease = ({lease, revision}) => isOwnLease(lease?.id, revision);
+const hasOwnLease = ({lease, revision}) => Boolean(lease) && (!lease?.id || isOwnLease(lease.id, revision));
 
 /** Whether the target has the value and the expiry of the source already.
  * @param {Copy} copy */
@@ -68,6 +68,11 @@ export async function planCopy(from, to, isFolder) {
   const sources = await readSources(from, isFolder), keys = sources.map(({key}) => to + key.slice(from.length));
   const present = await readAll(keys);
   const leases = await readLeases([...sources, ...[...present].map(([key, {revision}]) => ({key, revision}))]);
+  for (const {key, revision} of sources) {
+    const lease = leases.get(key);
+    if (lease?.id && !(Number(lease.keys_count) > 1) && !isOwnLease(lease.id, revision)) // it may be the TTL of a counter
+      leases.set(key, await expiryOf(key, lease.id) ?? lease);
+  }
   const copies = sources.map((source, index) => {
     const key = keys[index], before = present.get(key);
     return {source: {...source, lease: leases.get(source.key)}, key, before: before ? {...before, lease: leases.get(key) ?? null} : null};

@@ -3,7 +3,7 @@
  * A key stays in a lease that can have several keys. The lease of a key that was written with `ttl` ends with the next
  * write, so this key gets the time that was left. */
 
-import {list, Problem, readLease} from './api.js';
+import {change, getJson, list, Problem, readLease} from './api.js';
 import {endAfter, keyOf, orderOf, readable} from './bytes.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
@@ -25,7 +25,8 @@ const TTL_MAX_S = 366 * 86400;
  * @param {string} [id] of its lease */
 export const isEtcdLock = (key, id = '') => /^\d+$/.test(id) && key.endsWith(`/${BigInt(id).toString(16)}`);
 
-/** Whether the lease was made by the write of this revision, and so takes no other key. The node derives the id from it.
+/** Whether the lease was made by the write of this revision, and so takes no other key. The node derives the id from it. A counter
+ * keeps such a lease through later revisions, which only expiryOf recognises.
  * @param {string | undefined} id
  * @param {number} revision */
 export const isOwnLease = (id, revision) => BigInt(id ?? 0) / 1024n === BigInt(revision);
@@ -57,6 +58,30 @@ export async function leaseOf(id) {
     throw error;
   }
 }
+
+/** @param {{ttl_s: number, remaining_s: number}} times */
+const timesOf = ({ttl_s: ttl, remaining_s: left}) => ({ttl_s: ttl, end: Date.now() + 1000 * left});
+
+/** The same for a key that a list has shown with this lease. Whoever may read the key learns its times. For a TTL of the key's
+ * own, there is no id.
+ * @param {string} key
+ * @param {string} id
+ * @returns {Promise<Lease | null>} */
+export async function expiryOf(key, id) {
+  try {
+    const found = await getJson('/ttl', {key});
+    return found.ttl_s && {...timesOf(found), ...found.lease && {id}};
+  } catch (error) {
+    const {status} = /** @type {any} */ (error);
+    if (status !== 404 && status !== 409)
+      throw error;
+    return status === 409 ? leaseOf(id) : null; // 409: the upgrade from 0.10 is not finished
+  }
+}
+
+/** Restarts the key's own TTL, and returns it.
+ * @param {string} key */
+export const renewKey = async key => timesOf(await (await change('POST', '/ttl', {query: {key}})).json());
 
 /** The revision of each of these keys that exists, and the id of its lease. Only lists show leases. Each page begins at
  * the next key that is looked for, so that a few keys of a large folder need few pages.

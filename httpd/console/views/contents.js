@@ -6,7 +6,7 @@ import {readPreview, readTime} from '../core/details.js';
 import {attempt} from '../core/dialog.js';
 import {fill, h, shareOf} from '../core/dom.js';
 import {revisionAt} from '../core/events.js';
-import {leaseOf, readLeaseIds} from '../core/expiry.js';
+import {expiryOf, readLeaseIds} from '../core/expiry.js';
 import {Folder} from '../core/folder.js';
 import {every} from '../core/live.js';
 import {ago, timeText} from '../core/time.js';
@@ -111,11 +111,11 @@ export function openContents(place, prefix, at) {
   /* A renewal is no change of a key, so a lease is read again after a tenth of its TTL. */
   async function showTimes() {
     leases = new Map([...leases].filter(([id]) => rows.some(row => row.lease === id)));
-    for (const {element: {cells: [, , , changed, expires]}, time, lease: id} of rows) {
+    for (const {key, element: {cells: [, , , changed, expires]}, time, lease: id} of rows) {
       if (time)
         setText(changed, ago(time));
       if (id && !at && Date.now() >= (leases.get(id)?.due ?? 0)) {
-        const lease = await leaseOf(id);
+        const lease = await expiryOf(key, id);
         leases.set(id, {lease, due: Date.now() + 100 * (lease?.ttl_s ?? Infinity)});
       }
       if (id === undefined)

@@ -1,4 +1,4 @@
-/* One key: its value can be edited, saved, downloaded and uploaded, and its expiry changed. */
+/* One key: its value can be edited, saved, downloaded and uploaded, and its expiry changed or renewed. */
 
 import {access} from '../core/access.js';
 import {list, put, read, remove, writes} from '../core/api.js';
@@ -6,7 +6,7 @@ import {isEqual, keyOf, readable, textOfBytes} from '../core/bytes.js';
 import {act, ask, notify, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
 import {download, fill, h, keepFocus} from '../core/dom.js';
-import {askForTtl, leaseOf} from '../core/expiry.js';
+import {askForTtl, expiryOf, renewKey} from '../core/expiry.js';
 import {formats, guessFormat} from '../core/formats.js';
 import {DONE, every} from '../core/live.js';
 import {ifAllowed, isAllowed} from '../core/scope.js';
@@ -37,7 +37,7 @@ async function stateOf(key, known) {
     return {revision: 0};
   if (known && !known.ttl_s && known.id === first.lease)
     return {revision: first.revision, lease: known};
-  return {revision: first.revision, lease: first.lease ? await leaseOf(first.lease) ?? {id: first.lease} : null};
+  return {revision: first.revision, lease: first.lease ? await expiryOf(key, first.lease) ?? {id: first.lease} : null};
 }
 
 const nothing = () => ({bytes: new Uint8Array(), revision: 0});
@@ -66,7 +66,8 @@ export function openValue(place, {key, options}) {
   const saveFile = button('Download', () =>
     download(new Blob([base.bytes], {type: 'application/octet-stream'}), readable(key).split('/').findLast(Boolean) ?? 'value'));
   const copyKey = ifAllowed({writeIn: ''}, button('Copy …', () => copy(false)));
-  const ofStored = [button('TTL …', changeTtl), copyKey, button('Rename …', () => copy(true))];
+  const renew = button('Renew', renewTtl);
+  const ofStored = [button('TTL …', changeTtl), renew, copyKey, button('Rename …', () => copy(true))];
   const news = h('div', {role: 'status'}), state = h('p', {role: 'status'}), content = h('div');
   let editor;
   let base, draft; // the value that the user has seen, and what is made of it
@@ -85,6 +86,7 @@ export function openValue(place, {key, options}) {
     save.disabled = !changed && !isNew;
     for (const element of [erase, saveFile, ...ofStored])
       element.hidden = isNew;
+    renew.hidden ||= !base.lease || Boolean(base.lease.id); // a shared lease is renewed on its own page
     layOut.hidden = isReadOnly || !formats[draft.name].layOut;
     state.className = problem ? 'problem' : 'hint';
     state.textContent = problem ? `✗ ${problem.text}`
@@ -176,7 +178,7 @@ export function openValue(place, {key, options}) {
   async function changeTtl() {
     const before = base;
     const lease = await askForTtl(`When should ${readable(key)} expire?`,
-      before.lease ? `The key ${expiryText(before.lease)}. Changing the TTL detaches the key from its lease.`
+      before.lease ? `The key ${expiryText(before.lease)}.${before.lease.id ? ' Changing the TTL detaches the key from its lease.' : ''}`
         : 'The key currently does not expire.');
     if (lease === undefined)
       return;
@@ -189,6 +191,13 @@ export function openValue(place, {key, options}) {
       base = {bytes: before.bytes, revision, lease: lease && {...lease, end: Date.now() + 1000 * lease.ttl_s}};
     showState(editor.problem());
     offerUndo(`${readable(key)} ${lease ? expiryText(lease) : 'does not expire'}.`, [{key, bytes: before.bytes, written: revision, before}]);
+  }
+
+  async function renewTtl() {
+    const before = base, lease = await renewKey(key);
+    before.lease = lease;
+    showState(editor.problem());
+    notify(`${readable(key)} ${expiryText(lease)}.`);
   }
 
   async function copy(isMove) {

@@ -6,7 +6,8 @@
 {
   /* These are no failures: the page has asked in order to find out, and continues in another way. */
   const ANSWERS = [
-    [404, /^\.\/(kv|txn|leases\/)/], // there is no such key or lease
+    [404, /^\.\/(kv|txn|ttl|leases\/)/], // there is no such key or lease
+    [409, /^\.\/ttl/], // the upgrade is not finished
     [412, /^\.\/kv\?key=/], // another client has changed the key
     [410, /^\.\/(kv|watch|usage)/], // the history begins later
     [413, /^\.\/(txn|kv\?(prefix|start)=)/], // it must be done in smaller steps

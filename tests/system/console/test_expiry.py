@@ -2,6 +2,7 @@
 """Each write of the console keeps the expiry of a key, unless the user changes it."""
 
 import json
+import time
 
 from selenium.webdriver.common.keys import Keys
 
@@ -12,12 +13,18 @@ from support.lib.testing import run_tests
 DELETE_BEFORE_LEASE_IS_READ = """
   const send = fetch;
   window.fetch = async (address, options) => {
-    if (String(address).includes('leases/')) {
+    if (String(address).includes('ttl?')) {
       window.fetch = send;
       await send('kv/late', {method: 'DELETE'});
     }
     return send(address, options);
   };"""
+
+# What a node responds until finish-upgrade.
+REFUSE_TTL = """
+  const send = fetch;
+  window.fetch = async (address, options) =>
+    String(address).includes('ttl?') ? new Response('{}', {status: 409}) : send(address, options);"""
 
 
 class ExpiryTest(EditorTest):
@@ -33,6 +40,56 @@ class ExpiryTest(EditorTest):
             self.save()
             self.wait_for_value(key, value)
             self.assertLess(self.node.lease_of(key)["ttl_s"], before["ttl_s"])  # the time does not begin again
+
+    def remaining(self, key):
+        return json.loads(self.node.ask("GET", f"/ttl/{key}"))["remaining_s"]
+
+    def offers_renewal(self):
+        return any(button.text == "Renew" for button in self.browser.all(".panel button"))
+
+    def test_only_a_ttl_of_its_own_can_be_renewed(self):
+        self.node.put("renew/never", "a")
+        self.node.ask("PUT", f"/kv/renew/shared?lease={self.node.grant()}", "a")
+        for _ in range(2):
+            self.node.ask("POST", "/kv/renew/counter?increment=1&ttl=5000s")
+        for name, text in ("never", "revision"), ("shared", "is not renewed"), ("counter", "expires in"):
+            self.open("#/locks")
+            self.open(f"#/keys/renew/{name}")
+            self.browser.find(".panel [role=status]", text)
+            self.assertEqual(self.offers_renewal(), name == "counter")
+        stored = self.node.ask("GET", "/kv/renew/counter?versions=true").splitlines()[:-1]
+        self.edit("typed")
+        self.browser.wait(lambda: self.remaining("renew/counter") < 4999, "the key ages")
+        before, begin = self.remaining("renew/counter"), time.monotonic()
+        self.browser.click(".panel button", "Renew")
+        self.browser.find(".notice", "expires in")
+        self.assertGreater(self.remaining("renew/counter") + time.monotonic() - begin, before + 0.9)
+        self.assertEqual(self.node.ask("GET", "/kv/renew/counter?versions=true").splitlines()[:-1], stored)
+        self.assertEqual(self.value(), "typed")
+        self.save()
+        self.wait_for_value("renew/counter", "typed")
+
+    def test_expiry_is_shown_during_an_upgrade(self):
+        self.node.ask("PUT", "/kv/upgrading?ttl=5000s", "a")
+        self.open("#/locks")
+        self.browser.driver.execute_script(REFUSE_TTL)
+        self.open("#/keys/upgrading")
+        self.browser.find(".panel [role=status]", "is not renewed")
+        self.assertFalse(self.offers_renewal())
+        self.browser.driver.refresh()
+
+    def test_copy_tells_the_ttl_of_a_counter_from_a_lease(self):
+        lease = self.node.grant()
+        self.node.ask("PUT", f"/kv/counted/shared?lease={lease}", "a")
+        for _ in range(2):
+            self.node.ask("POST", "/kv/counted/own?increment=1&ttl=5000s")
+        self.open("#/keys/counted/")
+        self.browser.click(".panel button", "Copy")
+        self.browser.find("#new-name").send_keys(Keys.CONTROL + "a")
+        self.type("copied", Keys.ENTER)
+        self.wait_for_value("copied/own", "2")
+        self.assertEqual(self.node.lease_of("copied/shared")["id"], lease)
+        self.assertEqual(self.node.lease_of("copied/own")["keys"], [{"key": "copied/own"}])
 
     def test_restored_version_keeps_the_expiry(self):
         lease = self.node.grant()

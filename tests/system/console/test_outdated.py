@@ -8,11 +8,18 @@ from datetime import datetime, timezone
 from editor_test import EditorTest
 from every_view import TRIED, VIEWS, EveryViewTest
 from page_test import kill_daemon, leader_of
+from support.lib.node import Node
 from support.lib.process import frozen
 from support.lib.testing import run_tests
 from support.lib.timing import exceeds
 
 OUTDATED = r"may be out of date: it was last current at .*\d:\d\d"
+EVENT_SOURCES = """
+  const copy = new EventSource('watch?prefix=app/&initial=true');
+  window.seen = [];
+  window.plain = new EventSource('watch?prefix=app/');
+  copy.addEventListener('reset', () => seen.push('reset'));
+  copy.addEventListener('put', ({data}) => seen.push(JSON.parse(data).value));"""
 
 
 def wait_until_current(browser):
@@ -93,6 +100,30 @@ class RestoredNodeTest(EditorTest):
         self.node.put("new", "")
         self.assertNotIn("lost", self.browser.find(".lines", "new").text)
         wait_until_current(self.browser)
+
+    def test_event_source_and_open_folder_notice_a_rebuilt_cluster(self):
+        """The new cluster has passed the old revision before the page can reach it."""
+        self.node.put("app/db", "old-host")
+        self.open("#/keys/app/")
+        self.browser.find(".contents", "old-host")
+        self.browser.driver.execute_script(EVENT_SOURCES)
+        self.browser.wait(lambda: self.browser.driver.execute_script("return seen.length == 2 && plain.readyState"),
+                          "both watches are open")
+        with Node(self.node.build, name=self.node.name, has_etcd=False) as new:
+            new.put("app/moved", "new-host")
+            while new.put("other", "") < self.node.status()["applied_index"] + 10:
+                pass
+            new.stop()
+            self.node.stop()
+            shutil.rmtree(self.node.data)
+            shutil.move(new.data, self.node.data)
+        self.node.start()
+        self.browser.wait(lambda: self.browser.driver.execute_script(
+            "return seen.join() === 'reset,old-host,reset,new-host' && plain.readyState === EventSource.CLOSED"),
+            "one watch is reset, and the other one fails")
+        self.browser.find(".contents", "new-host")
+        self.browser.find("#outdated", "now belongs to another cluster")
+        self.browser.driver.refresh()
 
 
 class FreshnessTest(EditorTest):

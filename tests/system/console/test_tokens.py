@@ -95,7 +95,7 @@ class TokensTest(PageTest):
         self.open_with(part, "#/keys")
         self.browser.click("[role=treeitem]", "app/")
         self.browser.click("[role=treeitem]", "session")
-        self.browser.find(".panel [role=status]", "expires with lease")
+        self.browser.find(".panel [role=status]", "expires in")
 
         self.open_with(admin, "#/tokens")
         self.browser.find("main tr button[aria-label='Delete a-part']").click()
