@@ -20,8 +20,11 @@ const plain = (_: string, value: unknown) => value instanceof Map ? Object.fromE
   typeof value === 'bigint' ? JSON.rawJSON(String(value)) : value ?? null;
 const report = (line: object) => console.log(JSON.stringify(line, plain));
 const parse = (line: string) =>
-  JSON.parse(line, (_, value, {source = ''}) => /^\d{17,}$/.test(source) ? BigInt(source) : value);
+  JSON.parse(line, (_, value, {source = ''}) => /^-?\d{16,}$/.test(source) ? BigInt(source) : value);
 const failure = (error: any) => ({kind: error.name, detail: error.message, status: error.status ?? 0});
+const seconds = (ms?: number) => ms === undefined ? ms : ms / 1000;
+const inSeconds = ({ttlMs, remainingMs, ...rest}: Options) =>
+  ({...rest, ttl: seconds(ttlMs), remaining: seconds(remainingMs)});
 const call = (name: string, values: unknown[], options: Options) =>
   (calls[name] ?? (db as Options)[name].bind(db))(...values, options);
 let db: Client | undefined, entry: Entry | undefined, changes: Watch, copy: Cache;
@@ -44,6 +47,16 @@ const calls: Options = {
   request: async (method: string, path: string) => (await db!.request(method, path)).response.status,
   txn: (compares: any[], then: any[], otherwise: any[], options: Options) =>
     db!.txn(compares, then, otherwise, options),
+  increment: (key: string, ...rest: any[]) => {
+    const {by = rest.at(-2), ...options} = rest.at(-1); // the amount is optional, and may be among the options
+    return db!.increment(key, by, options);
+  },
+  ttl: (key: string, options: Options) => db!.ttl(key, options).then((expiry) => expiry && inSeconds(expiry)),
+  renew: (key: string, options: Options) => db!.renew(key, options).then((expiry) => expiry && inSeconds(expiry)),
+  create_token: (id: string, options: Options) => db!.createToken(id, options),
+  change_token: (id: string, options: Options) => db!.changeToken(id, options),
+  delete_token: (id: string, options: Options) => db!.deleteToken(id, options),
+  tokens: async (options: Options) => (await db!.tokens(options)).map(inSeconds),
   update: (key: string, change: string, options: Options) => db!.update(key, CHANGES[change], options),
   async count(key: string, workers: number, times: number) {
     const values: unknown[] = [];
