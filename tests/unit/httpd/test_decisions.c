@@ -35,7 +35,54 @@ static const char etcdd_table[] = {
 
 static struct fixture fixture;
 static bool is_etcd;
+
+/* ---- storaged ---- */
+
 static unsigned storaged_calls;
+static uint64_t applied;
+/* The reads of a later revision. */
+static struct held_read {
+    struct bus_route route;
+    uint32_t keys;
+} held_reads[LIMIT_BUS_CALLS_MAX];
+static unsigned held_count;
+
+static void answer_read(const struct held_read *read)
+{
+    read_ok_begin(&fixture.reply, &(struct read_ok_head){applied});
+    for (uint32_t i = 0; i < read->keys; i++)
+        read_ok_add(&fixture.reply, &(struct read_record){.revision = 60, .lineage = {60, 1, 0}});
+    bus_reply(&read->route, PROTO_READ_OK, &fixture.reply);
+}
+
+static void play_storaged(struct fixture *, struct bus_request *request)
+{
+    struct read_head head;
+    struct message_list list;
+    struct watch watch;
+    storaged_calls += request->type != PROTO_SCRUB;
+    if (request->type == PROTO_SCRUB) {
+        bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
+    } else if (fixture.availability.conditions & IS(storaged_hangs)) {
+        return;
+    } else if (request->type == PROTO_STORE_STATUS) {
+        bus_reply(&request->route, PROTO_STORE_STATUS_OK,
+                  store_status_message(&(struct store_status){.applied_index = applied}));
+    } else if (request->type == PROTO_READ && !read_decode(&request->body, &head, &list)) {
+        ck_assert_uint_lt(held_count, COUNT(held_reads));
+        held_reads[held_count] = (struct held_read){request->route, list.left};
+        if (head.index_min <= applied)
+            answer_read(&held_reads[held_count]);
+        else
+            held_count++;
+    } else if (request->type == PROTO_WATCH && !watch_decode(&request->body, &watch) &&
+               watch.from <= applied) {
+        watch_ok_begin(&fixture.reply, nullptr);
+        watch_ok_finish(&fixture.reply,
+                        &(struct watch_head){.oldest = 1, .applied = applied, .next = applied + 1});
+        bus_reply(&request->route, PROTO_WATCH_OK, &fixture.reply);
+    }
+}
 
 /* ---- the states of the node ---- */
 
@@ -55,7 +102,9 @@ static void set_behind(bool is_behind)
 
 static void catch_up(void)
 {
-    fixture.index = APPLIED;
+    applied = fixture.index;
+    while (held_count)
+        answer_read(&held_reads[--held_count]);
     set_behind(false);
 }
 
@@ -146,36 +195,6 @@ static const struct situation {
     {"old, on the only member", OTHERS_NONE, true},
 };
 
-/* A call for a later revision than APPLIED waits for ever. */
-static void play_storaged(struct fixture *, struct bus_request *request)
-{
-    static const struct store_status store = {.applied_index = APPLIED};
-    struct read_head head;
-    struct message_list list;
-    struct watch watch;
-    storaged_calls += request->type != PROTO_SCRUB;
-    if (request->type == PROTO_SCRUB) {
-        bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
-    } else if (fixture.availability.conditions & IS(storaged_hangs)) {
-        return;
-    } else if (request->type == PROTO_STORE_STATUS) {
-        bus_reply(&request->route, PROTO_STORE_STATUS_OK, store_status_message(&store));
-    } else if (request->type == PROTO_READ && !read_decode(&request->body, &head, &list) &&
-               head.index_min <= APPLIED) {
-        read_ok_begin(&fixture.reply, &(struct read_ok_head){APPLIED});
-        for (uint32_t i = 0; i < list.left; i++)
-            read_ok_add(&fixture.reply,
-                        &(struct read_record){.revision = 60, .lineage = {60, 1, 0}});
-        bus_reply(&request->route, PROTO_READ_OK, &fixture.reply);
-    } else if (request->type == PROTO_WATCH && !watch_decode(&request->body, &watch) &&
-               watch.from <= APPLIED) {
-        watch_ok_begin(&fixture.reply, nullptr);
-        watch_ok_finish(&fixture.reply,
-                        &(struct watch_head){.oldest = 1, .applied = APPLIED, .next = APPLIED + 1});
-        bus_reply(&request->route, PROTO_WATCH_OK, &fixture.reply);
-    }
-}
-
 /* The lock of an open file description is visible to its own process. */
 static int set_mark(enum inherit_mark mark)
 {
@@ -207,6 +226,8 @@ static void enter(const struct state *state, enum availability_others others)
     fixture.result = &done;
     fixture.lease.ttl_ms = 60000;
     fixture.on_storaged = play_storaged;
+    applied = APPLIED;
+    held_count = 0;
     fixture.plays_store_status = true;
     fixture.index = conditions & (IS(lagging) | IS(catching_up)) ? 2 * APPLIED : APPLIED;
     if (conditions & (IS(no_leader) | IS(not_member)))
