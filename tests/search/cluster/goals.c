@@ -51,6 +51,8 @@ static struct {
     {"bootstrap_quorum: majority"},
     {"a write over the quota"},
     {"a range delete of several keys"},
+    {"an increment that is retried"},
+    {"a renewal of a key's own TTL"},
     {"a scan of several chunks"},
     {"a list that breaks off"},
     {"a range of etcd that breaks off"},

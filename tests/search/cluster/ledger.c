@@ -44,10 +44,27 @@ void write_refuse(struct write *write)
     write->is_refused = true;
 }
 
+long write_amount(const struct write *write)
+{
+    return write - writes + 1;
+}
+
+/* Returns the number of the write. */
+static size_t check_increment(const struct version *version)
+{
+    const struct version *before = version->before;
+    bool existed = before->kind == WATCH_PUT;
+    REQUIRE(!existed || before->lease == version->lease, "%s loses its expiry", version->key);
+    return (size_t)labs(strtol(version->value, NULL, 10) -
+                        (existed ? strtol(before->value, NULL, 10) : 0)) -
+           1;
+}
+
 static void apply_write(struct version *version)
 {
-    size_t number = strtoul(version->value, NULL, 10);
-    REQUIRE(number < writes_count && !strcmp(writes[number].value, version->value),
+    bool is_counter = !strncmp(version->key, COUNTER_PREFIX, strlen(COUNTER_PREFIX));
+    size_t number = is_counter ? check_increment(version) : strtoul(version->value, NULL, 10);
+    REQUIRE(number < writes_count && (is_counter || !strcmp(writes[number].value, version->value)),
             "%s gets a value that no client has written", version->key);
     struct write *write = &writes[number];
     const struct version *before = version->before;

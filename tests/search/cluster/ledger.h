@@ -47,6 +47,9 @@ struct records {
 
 struct write *write_new(unsigned keys);
 struct write *write_of_size(unsigned keys, uint64_t bytes);
+/* Keys with this prefix are counters. An increment adds or subtracts the amount of its write. */
+#define COUNTER_PREFIX "ln/"
+long write_amount(const struct write *write);
 void write_refuse(struct write *write);
 
 /* A client may delete the key once more, or with -1 once less. Keys that begin with "l" need no such request,

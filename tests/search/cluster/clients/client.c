@@ -20,6 +20,7 @@ static const struct kind {
     void (*grpc_round)(struct client *client); /* sometimes replaces `round` */
 } kinds[] = {
     {"keys", keys_round, 1, 4},
+    {"counter", counters_round, 0, 2},
     {"watch", watches_round, 0, 3, .grpc_round = watch_streams_round},
     {"lease", leases_round, 0, 8, .grpc_round = keep_alives_round},
     {"long", long_lease_round, 0, 2},

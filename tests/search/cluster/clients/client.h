@@ -83,6 +83,9 @@ void bulk_start(uint64_t until_us);
 /* Returns when it has deleted its keys, if it was started. */
 void bulk_await_end(void);
 
+/* counters.c */
+void counters_round(struct client *client);
+
 /* keys.c */
 /* All keys that the prefix may have, in their order. It is a letter and a slash. */
 struct key_range {
@@ -107,6 +110,7 @@ bool may_be_gone(uint64_t revision, bool is_etcd);
 struct lease {
     uint64_t id, ttl_us;
     uint64_t until_us; /* it does not expire before */
+    const char *own_key; /* it is the TTL of this key, and has no id; NULL: it is not */
     bool is_etcd;
     bool is_in_doubt; /* a request may still be on its way */
 };

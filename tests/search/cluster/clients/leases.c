@@ -9,6 +9,7 @@
 #include "common/timeouts.h"
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/degraded.h"
+#include "tests/search/cluster/goals.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
 
@@ -97,7 +98,8 @@ int lease_renew(struct client *client, struct lease *lease)
     bool is_in_time = now_us + ARRIVAL_US <= lease->until_us && must_serve(latest_leader, now_us);
     int result = lease->is_etcd
                      ? ask(client, "200", "POST /v3/lease/keepalive\n\n{\"ID\":%lu}", lease->id)
-                     : ask(client, "200 404", "POST /leases/%lu", lease->id);
+                 : lease->own_key ? ask(client, "200 404", "POST /ttl/%s", lease->own_key)
+                                  : ask(client, "200 404", "POST /leases/%lu", lease->id);
     const cJSON *response = json_get(client->json, "result");
     if (lease->is_etcd && result == 200)
         result = !response ? UNKNOWN : json_get(response, "TTL") ? 200 : 404;
@@ -215,6 +217,17 @@ static void await_expiry(const struct lease *lease, const char *key)
             "%s outlives its lease with a healthy quorum", key);
 }
 
+static void renew_for_a_while(struct client *client, struct lease *lease, const char *key)
+{
+    for (int result = 200; result != 404 && !one_in(3);) {
+        bool is_last_moment = one_in(3);
+        if (!is_last_moment)
+            pause_within(lease);
+        result = (is_last_moment ? renew_at_last_moment : lease_renew)(client, lease);
+        (void)has_expired(lease, key);
+    }
+}
+
 static void use_lease(struct client *client, struct lease *lease, char key[static KEY_BYTES])
 {
     struct write *write = write_new(1);
@@ -226,13 +239,8 @@ static void use_lease(struct client *client, struct lease *lease, char key[stati
                   base64(write->value), lease->id)
             : ask(client, "200 404", "PUT /kv/%s?lease=%lu\n\n%s", key, lease->id, write->value);
     bool has_key = note_result(lease, result) == 200;
-    while (result != 404 && !one_in(3)) {
-        bool is_last_moment = one_in(3);
-        if (!is_last_moment)
-            pause_within(lease);
-        result = (is_last_moment ? renew_at_last_moment : lease_renew)(client, lease);
-        (void)has_expired(lease, key);
-    }
+    if (result != 404)
+        renew_for_a_while(client, lease, key);
     if (has_key && one_in(3))
         await_expiry(lease, key);
     else
@@ -279,11 +287,40 @@ static bool replace_lease(struct client *client, struct lease *lease, const char
     return lease->is_etcd && !lease->is_in_doubt && lease_grant(client, lease);
 }
 
+/* A renewal must not write the key. */
+static void use_own_ttl(struct client *client, uint64_t ttl_s)
+{
+    struct write *write = write_new(1);
+    char key[KEY_BYTES];
+    snprintf(key, KEY_BYTES, "l/%.8s", write->value);
+    if (ask(client, "200", "PUT /kv/%s?ttl=%lu\n\n%s", key, ttl_s, write->value) != 200)
+        return;
+    struct lease lease = {0, ttl_s * SECOND, client->sent_us + ttl_s * SECOND, key};
+    uint64_t first_until_us = lease.until_us;
+    renew_for_a_while(client, &lease, key);
+    if (lease.until_us > first_until_us)
+        goal_reach("a renewal of a key's own TTL");
+    if (note_result(&lease, ask(client, "200 404", "GET /ttl/%s", key)) == 200) {
+        check_end(&lease, now_us +
+                              (uint64_t)(json_get_number(client->json, "remaining_s", 0) * SECOND) +
+                              2 * MS);
+        REQUIRE(number_of(client->json, "revision") == write->revision &&
+                    number_of(client->json, "ttl_s") == ttl_s,
+                "the TTL of %s is shown as %s", key, body_of(client));
+    }
+    await_expiry(&lease, key);
+}
+
 void leases_round(struct client *client)
 {
     struct lease lease = {.is_etcd = !one_in(3)};
     char key[KEY_BYTES];
-    if (!grant(client, &lease, one_in(20) ? SAVED_TTL_S : 1 + random_below(3), "200"))
+    uint64_t ttl_s = one_in(20) ? SAVED_TTL_S : 1 + random_below(3);
+    if (one_in(5)) {
+        use_own_ttl(client, ttl_s);
+        return;
+    }
+    if (!grant(client, &lease, ttl_s, "200"))
         return;
     do
         use_lease(client, &lease, key);
