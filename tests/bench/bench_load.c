@@ -4,6 +4,8 @@
  *              [--connections 64] [--seconds 5] [--value-bytes 100] [--keys 10000] [--rate 0]
  *   bench_load --fill ...      puts every key once, instead
  *
+ * counter/run.py also uses the operations increment, put-once and increment-once (dialect.h).
+ *
  * With more than one --address, the connections are distributed evenly among them. Loads that use
  * other keys at the same time have a --first-key of their own.
  *
@@ -281,8 +283,9 @@ static uint64_t number_in(const char *text, uint64_t least, uint64_t most)
 
 static int operation_of(const char *text)
 {
-    static const char *const names[] = {"put", "get", "stale"};
-    for (int i = 0; i < 3; i++)
+    static const char *const names[] = {"put",       "get",      "stale",
+                                        "increment", "put-once", "increment-once"};
+    for (int i = 0; i <= OPERATION_INCREMENT_ONCE; i++)
         if (!strcmp(names[i], text))
             return i;
     if (strcmp(text, "mixed"))

@@ -3,6 +3,7 @@
 #include "tests/bench/dialect.h"
 
 #include "common/base64.h"
+#include "common/entropy.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -60,15 +61,28 @@ static void add_head(struct buffer *into, const char *method, const char *path, 
     add_text(into, "\r\n");
 }
 
+/* Inserts a random key before the empty line. */
+static void add_idempotency_key(struct buffer *into)
+{
+    into->length -= 2;
+    add(into, "Idempotency-Key: %016lx%016lx\r\n\r\n", entropy_unrepeatable_number(),
+        entropy_unrepeatable_number());
+}
+
 static void conure_request(struct buffer *into, enum operation operation, const char *key,
                            const char *value, size_t value_bytes)
 {
-    if (operation != OPERATION_PUT) {
+    if (operation == OPERATION_GET || operation == OPERATION_STALE) {
         add_get(into, "/kv?key=", key, operation == OPERATION_STALE ? "&stale=true" : "");
         return;
     }
-    add_head(into, "PUT", "/kv?key=", key, "application/octet-stream", value_bytes);
-    buffer_append(into, value, value_bytes);
+    bool is_put = operation == OPERATION_PUT || operation == OPERATION_PUT_ONCE;
+    add_head(into, is_put ? "PUT" : "POST", is_put ? "/kv?key=" : "/kv?increment=1&key=", key,
+             "application/octet-stream", is_put ? value_bytes : 0);
+    if (operation >= OPERATION_PUT_ONCE)
+        add_idempotency_key(into);
+    if (is_put)
+        buffer_append(into, value, value_bytes);
 }
 
 static void etcd2_request(struct buffer *into, enum operation operation, const char *key,
@@ -103,6 +117,10 @@ static void etcd3_request(struct buffer *into, enum operation operation, const c
 static void redis_request(struct buffer *into, enum operation operation, const char *key,
                           const char *value, size_t value_bytes)
 {
+    if (operation == OPERATION_INCREMENT) {
+        add(into, "*2\r\n$4\r\nINCR\r\n$16\r\n%.16s\r\n", key);
+        return;
+    }
     if (operation != OPERATION_PUT) {
         add(into, "*2\r\n$3\r\nGET\r\n$16\r\n%.16s\r\n", key);
         return;
@@ -165,7 +183,7 @@ static size_t redis_answer(const char *bytes, size_t length, bool *ret_good)
     if (!line_end)
         return 0;
     size_t line = (size_t)(line_end - bytes) + 2;
-    *ret_good = bytes[0] == '+' || (bytes[0] == '$' && bytes[1] != '-');
+    *ret_good = bytes[0] == '+' || bytes[0] == ':' || (bytes[0] == '$' && bytes[1] != '-');
     if (bytes[0] != '$' || bytes[1] == '-')
         return line;
     size_t whole = line + strtoul(bytes + 1, NULL, 10) + 2;

@@ -13,8 +13,15 @@
 #define DIALECT_ANSWER_BYTES_MAX (3u * DIALECT_VALUE_BYTES_MAX)
 
 /* STALE: a read that may return an older state, if the server supports it; otherwise the same as
- * GET. */
-enum operation { OPERATION_PUT, OPERATION_GET, OPERATION_STALE };
+ * GET. INCREMENT: only for conure and redis. The last two have an Idempotency-Key, and are only for conure. */
+enum operation {
+    OPERATION_PUT,
+    OPERATION_GET,
+    OPERATION_STALE,
+    OPERATION_INCREMENT,
+    OPERATION_PUT_ONCE,
+    OPERATION_INCREMENT_ONCE
+};
 
 struct dialect {
     const char *name;
