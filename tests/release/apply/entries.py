@@ -13,7 +13,7 @@ KEYS = [b"a", b"a/1", b"a/2", b"a/3", b"b", b"b/1", b"b/2", b"c", b"c/1", b"\xff
 PREFIXES = [b"", b"a", b"a/", b"b", b"c/"]
 NAMES = [b"root", b"root", b"ann", b"bob", b""]
 # The MESSAGES_VERSION that has added an operation. Earlier releases must not get it.
-SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12, 35: 14}
+SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12, 35: 14, 36: 14}
 
 
 def pack(layout, *numbers):
@@ -109,7 +109,15 @@ class Entries:
         value = self.value() if kind in (1, 5) else self.pick(b"", self.key()) if kind == 4 else b""
         return pack("B", kind) + blob(self.key()) + blob(value) + (self.key_lease() if kind == 5 else b"")
 
+    def counter_operation(self):
+        number = self.pick(b"1", b"-7", b"0", b"07", b"9223372036854775807", b"-9223372036854775808")
+        increment = pack("B", 6) + blob(self.key()) + blob(number) + pack("Q", self.pick(0, self.ttl()))
+        return self.pick(increment, increment, pack("B", 1) + blob(self.key()) + blob(number), self.txn_operation())
+
     def txn(self):
+        if 36 in self.operations and self.chance(0.3):
+            return (pack("BI", 36, self.pick(40, 1 << 20, 1 << 20)) + counted(self.some(self.txn_compare, 1)) +
+                    counted(self.some(self.counter_operation, 4)) + counted(self.some(self.counter_operation, 2)))
         return (pack("BI", 3, self.pick(40, 1 << 20, 1 << 20, 1 << 20)) + counted(self.some(self.txn_compare, 2)) +
                 counted(self.some(self.txn_operation, 5)) + counted(self.some(self.txn_operation, 3)))
 

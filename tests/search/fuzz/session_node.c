@@ -244,6 +244,7 @@ static const struct {
     {"ipc", PROTO_SNAPSHOT_READ, PROTO_SNAPSHOT_CHUNK, storaged_gives_chunk},
     {"ipc", PROTO_LEASE_DUE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_RENEW_USE, PROTO_REFUSED, says_nothing},
+    {"ipc", PROTO_RENEW_KEYS_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_POLL, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_LIST_USE, PROTO_REFUSED, says_nothing},

@@ -41,6 +41,9 @@ EFFECTS = {
     "put {p}a": {"-x": "from stdin"},
     "get {p}a": JSON | ENCODINGS | READS | {"--raw": DEFAULT},
     "get {p}": {"--prefix": "status 0"},
+    "increment {p}n": JSON | {"--ttl 1h": "ttl=1h"},
+    "ttl {p}a": JSON,
+    "renew {p}ttl": JSON,
     "delete {p}a": JSON | CONDITIONS | {"--prefix": r"DELETE /kv\?prefix"},
     "delete {p} --prefix": {"--dry-run": r"\A(?!.*DELETE).*out: delete\t{p}a\n", "--yes": r"\A(?!.*GET /usage)"},
     **{f"{name} {{p}}a {{p}}b": JSON | DRY_RUN for name in ("copy", "move")},
@@ -130,7 +133,7 @@ class Recorder(Relay):
 
 
 class Options(unittest.TestCase):
-    prefixes = (f"p{number}/" for number in itertools.count())
+    prefixes = (f"p{number}/" for number in itertools.count(1000))  # of one width, for the tables
 
     @classmethod
     def setUpClass(cls):

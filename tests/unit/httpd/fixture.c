@@ -169,20 +169,22 @@ static uint16_t answer_renew(struct fixture *fixture, struct bus_request *reques
     struct renew_head head;
     struct renew_record record;
     struct message_list list;
-    ck_assert_int_eq(renew_decode(&request->body, &head, &list), 0);
-    renewed_begin(&fixture->reply, &(struct renewed_head){is_refused ? status : 0});
-    while (renew_next(&list, &record)) {
+    const struct renew_messages *messages = renew_messages_of(request->type);
+    ck_assert_int_eq(format_decode_list(&request->body, messages->call_format, &head, &list), 0);
+    format_begin(&fixture->reply, messages->reply_format,
+                 &(struct renewed_head){is_refused ? status : 0});
+    while (format_next(&list, messages->call_format->record, &record)) {
         bool is_saved = fixture->saved_lease && record.id == fixture->saved_lease;
         fixture->last_lease =
             (struct lease_request){.action = LEASE_RENEW, .id = record.id, .token = record.token};
         fixture->renewals++;
         if (!is_refused)
-            renewed_add(&fixture->reply,
-                        &(struct renewed_record){
-                            is_saved && !head.clears_deadlines ? PROTO_STATUS_GAP : status,
-                            lease->ttl_ms, lease->fence, lease->keys_count});
+            format_add(&fixture->reply, messages->reply_format,
+                       &(struct renewed_record){
+                           is_saved && !head.clears_deadlines ? PROTO_STATUS_GAP : status,
+                           lease->ttl_ms, lease->fence, lease->keys_count});
     }
-    return PROTO_RENEWED;
+    return messages->reply;
 }
 
 static uint16_t answer_lease_list(struct fixture *fixture, struct bus_request *request)
@@ -316,7 +318,7 @@ static void raftd_request(void *context, struct bus_request *request)
         type = answer_read_index(fixture);
     else if (request->type == PROTO_LEASE)
         type = answer_lease(fixture, request);
-    else if (request->type == PROTO_RENEW)
+    else if (renew_messages_of(request->type))
         type = answer_renew(fixture, request);
     else if (request->type == PROTO_LEASE_LIST)
         type = answer_lease_list(fixture, request);

@@ -105,6 +105,13 @@ static const struct row {
      "{\"then\":[{\"put\":{\"key\":\"a/x\",\"value\":\"\"}},{\"delete\":{\"key\":\"b\"}}]}", "a"},
     {"POST /txn", "{\"else\":[{\"delete\":{\"key\":\"b\"}}]}", "a"},
     {"POST /txn", "{\"then\":[{\"get\":{\"key\":\"a/x\"}},{\"delete\":{\"key\":\"a/x\"}}]}", "a"},
+    {"POST /txn", "{\"else\":[{\"increment\":{\"key\":\"a/x\"}}]}", "a"},
+    {"POST /kv/a/x?increment=0", NULL, "a"}, /* it both writes and reads */
+    {"POST /kv?key=a/x&increment=1", NULL, "a"},
+    {"GET /ttl/a/x", NULL, "ar"},
+    {"GET /ttl?key=b", NULL, "a"},
+    {"POST /ttl?key=a/x", NULL, "aw"},
+    {"POST /ttl/b", NULL, "a"},
     {"POST /leases?ttl=5s", NULL, "aw"},
     {"POST /leases/1024", NULL, "aw"}, /* storaged checks the lease itself */
     {"GET /leases/1024", NULL, "aw"},

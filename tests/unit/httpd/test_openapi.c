@@ -43,7 +43,7 @@ static const char *name_in_path(const struct route *route)
         return "name";
     if (!strcmp(route->path, "/console/"))
         return "file";
-    return !strcmp(route->path, "/kv/") ? "key" : "id";
+    return !strcmp(route->path, "/kv/") || !strcmp(route->path, "/ttl/") ? "key" : "id";
 }
 
 static const cJSON *operation_of(const struct route *route, unsigned method)

@@ -65,9 +65,12 @@ START_TEST(test_routes_wrong_method_says_what_is_allowed)
     static const struct {
         const char *path, *method, *allow;
     } cases[] = {
-        {"/kv", "POST", "GET, HEAD, PUT, DELETE"}, {"/kv/a", "OPTIONS", "GET, HEAD, PUT, DELETE"},
-        {"/kv", "get", "GET, HEAD, PUT, DELETE"},  {"/kv", "BREW", "GET, HEAD, PUT, DELETE"},
-        {"/status", "PUT", "GET, HEAD"},           {"/livez", "DELETE", "GET, HEAD"},
+        {"/ttl", "PUT", "GET, HEAD, POST"},
+        {"/kv/a", "OPTIONS", "GET, HEAD, PUT, DELETE, POST"},
+        {"/kv", "get", "GET, HEAD, PUT, DELETE, POST"},
+        {"/kv", "BREW", "GET, HEAD, PUT, DELETE, POST"},
+        {"/status", "PUT", "GET, HEAD"},
+        {"/livez", "DELETE", "GET, HEAD"},
     };
     for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         unsigned allowed;

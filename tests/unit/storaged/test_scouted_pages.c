@@ -67,6 +67,21 @@ static void try_txn(void)
                             below(ITEMS_MAX / 2), below(ITEMS_MAX / 2), TXN_RESULT_BYTES_MAX});
 }
 
+/* The stored values are not counters, so each key is deleted first. */
+static void try_increments(void)
+{
+    struct txn_operation operations[ITEMS_MAX];
+    for (unsigned i = 0; i + 1 < ITEMS_MAX; i += 2) {
+        struct bytes key = key_of(random_key());
+        operations[i] = (struct txn_operation){TXN_DELETE, key.bytes, nullptr, key.length};
+        operations[i + 1] =
+            (struct txn_operation){TXN_INCREMENT, key.bytes, (const uint8_t *)"1", key.length, 1};
+    }
+    TRY(txn_encode, &(struct txn_lists){.thens = operations,
+                                        .thens_count = 2 + 2 * below(ITEMS_MAX / 4),
+                                        .result_bytes_max = TXN_RESULT_BYTES_MAX});
+}
+
 static struct eval_item item_of(uint8_t kind, uint16_t branch, unsigned number, uint64_t keys)
 {
     struct bytes key = key_of(number),
@@ -481,6 +496,7 @@ static struct kind {
     {"put", try_put, 4, 1, 2, 3},
     {"put with a lease", try_put_with_lease, 4, 1, 2, 3},
     {"txn", try_txn, 6, 1, 16, 5},
+    {"increments", try_increments, 2, 1, 16, 5},
     {"eval", try_eval, 6, 2, 48, 10},
     {"compare-and-swap", try_compare_and_swap, 4, 1, 1, 2},
     {"range compare", try_range_compare, 4, 0, 200, 20},

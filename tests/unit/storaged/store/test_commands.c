@@ -89,6 +89,26 @@ static void build_erase_history(struct buffer *into)
     erase_history_encode(into, &(struct erase_history){20, .compacts = true});
 }
 
+/* The second increment finds the key, and so ignores its TTL. */
+static void build_increments(struct buffer *into)
+{
+    const uint8_t *key = (const uint8_t *)"n";
+    const struct txn_operation thens[] = {
+        {TXN_INCREMENT, key, (const uint8_t *)"5", 1, 1, {.ttl_ms = 3000}},
+        {TXN_INCREMENT, key, (const uint8_t *)"-12", 1, 3, {.ttl_ms = 9000}}};
+    txn_encode(into,
+               &(struct txn_lists){.thens = thens, .thens_count = 2, .result_bytes_max = 1000});
+}
+
+static void build_increment_of_text(struct buffer *into)
+{
+    const struct txn_operation thens[] = {
+        {TXN_PUT, (const uint8_t *)"n", (const uint8_t *)"07", 1, 2},
+        {TXN_INCREMENT, (const uint8_t *)"n", (const uint8_t *)"1", 1, 1}};
+    txn_encode(into,
+               &(struct txn_lists){.thens = thens, .thens_count = 2, .result_bytes_max = 1000});
+}
+
 static void build_put_with_lease(struct buffer *into)
 {
     put_text(into, COMMAND_ALWAYS, "c", (struct key_lease){.id = FIRST_LEASE});
@@ -373,6 +393,21 @@ static const struct row {
      "1200000000000000000000", "6ea68d31428c67bbd430d9c35fdd7a04"},
     {build_erase_history, "23140000000000000001", "0000000000000000000000",
      "98a3b5204fda17f5a6e84483bcf29f81"},
+    {build_increments,
+     "24e80300000000000002000000"
+     "06010000006e0100000035b80b000000000000"
+     "06010000006e030000002d31322823000000000000"
+     "00000000",
+     "000029000000000000000102000000062900000000000000000000000001000000350629000000000000000100000"
+     "000020000002d37",
+     "1f352a9fc15dd2c6082264ff9b45404b"},
+    {build_increment_of_text,
+     "24e80300000000000002000000"
+     "01010000006e020000003037"
+     "06010000006e01000000310000000000000000"
+     "00000000",
+     "10002a000000000000000101000000060100000000000000000000000000000000",
+     "1f352a9fc15dd2c6082264ff9b45404b"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 

@@ -25,6 +25,9 @@
         .kind = TXN_DELETE_RANGE, .key = TEXT(start_text), .value = BYTES(end_text)                \
     }
 
+#define INCREMENT(key_text, amount_text)                                                           \
+    {.kind = TXN_INCREMENT, .key = TEXT(key_text), .value = BYTES(amount_text)}
+
 static struct txn_result_head head;
 static struct message_list results;
 
@@ -540,7 +543,124 @@ START_TEST(test_transaction_large_results_need_several_answers)
 }
 END_TEST
 
+static void assert_value(uint8_t kind, const char *expected, bool existed)
+{
+    struct txn_result_record record = next_result();
+    ck_assert_uint_eq(record.kind, kind);
+    ck_assert_int_eq(record.existed, existed);
+    ck_assert_int_eq(
+        bytes_compare((struct bytes){record.value, record.value_bytes}, bytes_of_text(expected)),
+        0);
+}
+
+static void apply_list(struct store *store, const struct txn_operation *list, uint32_t count)
+{
+    ck_assert_int_eq(apply_txn(store, &(struct txn_lists){.thens = list, .thens_count = count}), 0);
+}
+
+START_TEST(test_transaction_increments_see_what_was_done_before_them)
+{
+    const struct txn_operation list[] = {INCREMENT("n", "9"), INCREMENT("n", "1"), GET("n"),
+                                         PUT("n", "-3"),      INCREMENT("n", "3"), PUT("n", "text"),
+                                         DELETE("n"),         INCREMENT("n", "-1")};
+    enter_folder();
+    struct store *store = open_store();
+    apply_list(store, list, COUNT(list));
+    assert_value(TXN_INCREMENT, "9", false);
+    assert_value(TXN_INCREMENT, "10", true);
+    assert_get("n", "10", 1);
+    assert_write(TXN_PUT, 1, true);
+    assert_value(TXN_INCREMENT, "0", true);
+    assert_write(TXN_PUT, 1, true);
+    assert_write(TXN_DELETE, 0, true);
+    assert_value(TXN_INCREMENT, "-1", false);
+    check_state(store);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* Each value is tried when it is stored, and when the same transaction writes it. */
+START_TEST(test_transaction_increments_only_counters_within_their_range)
+{
+    static const struct {
+        const char *value, *amount;
+        const char *sum; /* nullptr: it is refused */
+        bool overflows;
+    } cases[] = {{"9223372036854775806", "1", "9223372036854775807"},
+                 {"-1", "-9223372036854775807", "-9223372036854775808"},
+                 {"9223372036854775807", "-9223372036854775808", "-1"},
+                 {"0", "0", "0"},
+                 {"9223372036854775807", "1", nullptr, true},
+                 {"-1", "-9223372036854775808", nullptr, true},
+                 {"9223372036854775808", "-1"},
+                 {"-9223372036854775809", "1"},
+                 {"18446744073709551617", "1"},
+                 {"100000000000000000000", "1"},
+                 {"", "1"},
+                 {"-", "1"},
+                 {"-0", "1"},
+                 {"00", "1"},
+                 {"07", "1"},
+                 {"+7", "1"},
+                 {"7\n", "1"},
+                 {" 7", "1"},
+                 {"7.0", "1"},
+                 {"1e3", "1"},
+                 {"--7", "1"}};
+    enter_folder();
+    struct store *store = open_store();
+    for (unsigned i = 0; i < 2 * COUNT(cases); i++) {
+        auto each = cases[i / 2];
+        const struct txn_operation list[] = {PUT("n", each.value), INCREMENT("other", "1"),
+                                             INCREMENT("n", each.amount)};
+        struct store_status before, after;
+        uint32_t stored = i % 2;
+        apply_list(store, list, stored);
+        store_fill_status(store, &before);
+        apply_list(store, list + stored, COUNT(list) - stored);
+        store_fill_status(store, &after);
+        ck_assert_msg(head.status == (each.sum ? PROTO_STATUS_OK : PROTO_STATUS_REFUSED), "%s",
+                      each.value);
+        while (each.sum && results.left > 1)
+            (void)next_result();
+        if (!each.sum)
+            ck_assert_mem_eq(before.state_hash, after.state_hash, sizeof(after.state_hash));
+        assert_value(TXN_INCREMENT,
+                     each.sum         ? each.sum
+                     : each.overflows ? each.value
+                                      : "",
+                     each.sum);
+    }
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* The previous release treats an increment in a TXN as invalid, so this one must, too. */
+START_TEST(test_transaction_increments_need_their_own_command)
+{
+    const struct txn_operation list[] = {INCREMENT("n", "1"), DELETE_RANGE("a", "z")};
+    struct buffer bytes = {};
+    enter_folder();
+    struct store *store = open_store();
+    apply_list(store, list, COUNT(list));
+    ck_assert_uint_eq(head.status, PROTO_STATUS_BAD_REQUEST);
+    txn_encode(&bytes,
+               &(struct txn_lists){.thens = list, .thens_count = 1, .result_bytes_max = 100});
+    bytes.bytes[0] = COMMAND_TXN;
+    ck_assert_int_eq(apply_bytes(store, &bytes), 0);
+    ck_assert_uint_eq(head.status, PROTO_STATUS_BAD_REQUEST);
+    buffer_free(&bytes);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("transaction", test_transaction_compares,
+          test_transaction_increments_see_what_was_done_before_them,
+          test_transaction_increments_only_counters_within_their_range,
+          test_transaction_increments_need_their_own_command,
           test_transaction_operations_see_what_was_done_before_them,
           test_transaction_that_does_not_succeed_runs_the_else_list,
           test_transaction_with_a_too_large_result_changes_nothing,
