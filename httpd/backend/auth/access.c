@@ -1,8 +1,7 @@
 #include "httpd/backend/auth/access.h"
 
 #include "common/buffer.h"
-#include "httpd/backend/daemons/rpc.h"
-#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/auth/access_state.h"
 #include "httpd/backend/drain.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/http/origin.h"
@@ -13,186 +12,12 @@
 
 #include <gnutls/crypto.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #define SCHEME "Bearer "
 
-struct access_token {
-    uint64_t number;
-    struct token token;
-    struct rights rights;
-};
-
-struct access {
-    struct front *front;
-    struct rpc *rpc;     /* waits in storaged until tokens change */
-    uint64_t version;    /* 0: storaged has not sent the tokens yet */
-    bool is_new;         /* storaged was connected, and must send them in any case */
-    bool is_outdated;    /* access_is_outdated */
-    uint64_t generation; /* increases with each list, and so invalidates request.credentials */
-    struct buffer bytes; /* of the last reply, which contains the prefixes of the tokens */
-    struct access_token *tokens;
-    unsigned count;
-    struct accounts accounts;
-    bool has_accounts; /* from this connection to storaged */
-    /* The tokens are from a time with auth enabled, so there may be more when USERS disables it. */
-    bool has_placeholder;
-    bool is_salvaged; /* TOKEN_SALVAGE exists */
-};
-
-/* ---- the tokens of the cluster ---- */
-
-static int compare_ids(const void *a, const void *b)
-{
-    return strcmp(((const struct access_token *)a)->token.id,
-                  ((const struct access_token *)b)->token.id);
-}
-
-static void ask(struct access *access);
-
-static void forget_tokens(struct access *access)
-{
-    access->is_salvaged = false;
-    while (access->count)
-        rights_free(&access->tokens[--access->count].rights);
-    access->has_placeholder = false;
-    buffer_free(&access->bytes);
-}
-
-static void add_token(struct access *access, const struct tokens_record *record)
-{
-    struct access_token *added = &access->tokens[access->count++];
-    access->is_salvaged |= record->number == TOKEN_SALVAGE;
-    added->number = record->number;
-    (void)token_decode(record->token, record->token_bytes, &added->token);
-    added->rights = rights_of_token(&added->token);
-}
-
-static void set_outdated(struct access *access)
-{
-    access->is_outdated = true;
-    access->front->on_tokens(access->front);
-}
-
-bool access_is_outdated(const struct front *front)
-{
-    return front->access->is_outdated;
-}
-
-void access_on_tokens(struct access *access, const struct wire_reader *body)
-{
-    struct message_list list;
-    struct buffer bytes = {0};
-    struct tokens_head head;
-    struct tokens_record record;
-    buffer_append(&bytes, body->at, body->left);
-    struct wire_reader reader = wire_reader_of(bytes.bytes, bytes.length);
-    int code = tokens_ok_decode(&reader, &head, &list);
-    if (code)
-        upstream_on_damaged(access->front, UPSTREAM_STORAGED, PROTO_TOKENS_OK);
-    if (code || !head.version) {
-        set_outdated(access);
-        buffer_free(&bytes);
-        return;
-    }
-    forget_tokens(access);
-    access->bytes = bytes;
-    access->tokens = memory_resize(access->tokens, (list.left + 1) * sizeof(*access->tokens));
-    while (tokens_ok_next(&list, &record)) {
-        if (record.number == USER_PLACEHOLDER)
-            access->has_placeholder = true;
-        else
-            add_token(access, &record);
-    }
-    if (!access->has_accounts)
-        accounts_clear(&access->accounts);
-    qsort(access->tokens, access->count, sizeof(*access->tokens), compare_ids);
-    access->version = head.version;
-    __atomic_store_n(&share_own()->tokens_version, head.version, __ATOMIC_RELEASE);
-    access->is_new = access->is_outdated = false;
-    access->generation++;
-    access->front->on_tokens(access->front);
-}
-
-/* If the connection was lost, access_on_up asks again. */
-static void on_reply(void *context, unsigned status, struct wire_reader *body)
-{
-    struct access *access = context;
-    if (!upstream_is_connected(access->front, UPSTREAM_STORAGED))
-        return;
-    if (body)
-        access_on_tokens(access, body);
-    else if (status == PROTO_STATUS_UNAVAILABLE)
-        set_outdated(access);
-    ask(access);
-}
-
-static void ask(struct access *access)
-{
-    uint64_t known = access->is_new || access->is_outdated ? 0 : access->version;
-    rpc_call(access->front, &(struct rpc_options){.type = PROTO_TOKENS,
-                                                  .body = tokens_message(known),
-                                                  .on_end = on_reply,
-                                                  .context = access,
-                                                  .slot = &access->rpc});
-}
-
-void access_on_up(struct access *access)
-{
-    access->is_new = true;
-    access->has_accounts = false;
-    ask(access);
-}
-
-int access_on_users(struct access *access, struct wire_reader *body)
-{
-    int code = accounts_update(&access->accounts, body, access->front->keeps_accounts);
-    access->has_accounts = true;
-    access->is_outdated |= code != 0;
-    access->has_placeholder |= access->accounts.state.is_enabled;
-    access->generation++;
-    access->front->on_tokens(access->front);
-    return code;
-}
-
-const struct accounts *access_accounts(const struct front *front)
-{
-    return &front->access->accounts;
-}
-
-static bool has_tokens(const struct access *access)
-{
-    return access->count || access->has_placeholder;
-}
-
-bool access_is_closed(const struct front *front)
-{
-    return has_tokens(front->access) || front->config->initial_token_file[0];
-}
-
-bool access_awaits_token(const struct front *front)
-{
-    return front->config->initial_token_file[0] && !has_tokens(front->access);
-}
-
-bool access_is_expected(const struct front *front)
-{
-    enum drain_action action = drain_action(front, KIND_STALE_READ);
-    return action == DO_WAIT ||
-           (action == DO_SERVE && !front->access->version && !front->access->is_outdated);
-}
-
-uint64_t access_version(const struct front *front)
-{
-    return front->access->version;
-}
-
-const struct token *access_token_at(const struct front *front, unsigned index)
-{
-    return index < front->access->count ? &front->access->tokens[index].token : NULL;
-}
+/* ---- the rights of a request ---- */
 
 /* NULL: it does not exist any more. */
 static const struct access_token *token_of(const struct request *request)
@@ -270,24 +95,11 @@ void access_hash_secret(const char *secret, size_t secret_bytes, uint8_t ret_has
 
 /* Secrets are compared in constant time, so that a client cannot guess one byte after the other. */
 
-/* NULL: it does not exist. */
-static const struct access_token *find_id(const struct access *access, struct bytes id)
-{
-    struct access_token wanted;
-    if (!id.length || id.length >= sizeof(wanted.token.id) || !access->count)
-        return NULL;
-    memcpy(wanted.token.id, id.bytes, id.length);
-    wanted.token.id[id.length] = '\0';
-    return strlen(wanted.token.id) == id.length
-               ? bsearch(&wanted, access->tokens, access->count, sizeof(wanted), compare_ids)
-               : NULL;
-}
-
 /* NULL: there is no token with this id and this secret. */
 static const struct access_token *find(const struct access *access, struct bytes id,
                                        struct bytes secret)
 {
-    const struct access_token *found = find_id(access, id);
+    const struct access_token *found = access_find_id(access, id);
     uint8_t hash[TOKEN_HASH_BYTES];
     if (secret.length != TOKEN_SECRET_BYTES)
         return NULL;
@@ -373,7 +185,7 @@ void access_remember(struct request *request, uint64_t number)
 
 uint64_t access_token_number(const struct front *front, struct bytes id)
 {
-    const struct access_token *found = find_id(front->access, id);
+    const struct access_token *found = access_find_id(front->access, id);
     return found ? found->number : 0;
 }
 
@@ -626,7 +438,7 @@ int access_identify_token(struct request *request, const char *text, struct prob
 int access_identify_limited(struct request *request, struct problem *problem)
 {
     const char *name = request->credentials->certificate;
-    const struct access_token *found = find_id(request->front->access, bytes_of_text(name));
+    const struct access_token *found = access_find_id(request->front->access, bytes_of_text(name));
     bool is_valid = found && !(found->token.rights & TOKEN_TOKENS);
     request->token = is_valid ? found->number : 0;
     if (is_valid || access_is_public(request))
@@ -694,23 +506,4 @@ bool access_may_read_all(const struct request *request)
 {
     return !proof_of(request) &&
            rights_cover(access_rights(request), TOKEN_READ, key_span_of_prefix((struct bytes){0}));
-}
-
-/* ---- life ---- */
-
-struct access *access_new(struct front *front)
-{
-    struct access *access = memory_new_zeroed(1, sizeof(*access));
-    access->front = front;
-    return access;
-}
-
-void access_free(struct access *access)
-{
-    if (!access)
-        return;
-    forget_tokens(access);
-    accounts_clear(&access->accounts);
-    free(access->tokens);
-    free(access);
 }
