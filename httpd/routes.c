@@ -11,6 +11,7 @@
 #include "httpd/api/members.h"
 #include "httpd/api/openapi.h"
 #include "httpd/api/scrub.h"
+#include "httpd/api/token_lists.h"
 #include "httpd/api/tokens.h"
 #include "httpd/api/transaction.h"
 #include "httpd/api/watches.h"
@@ -101,10 +102,11 @@ const struct route routes[] = {
     {"/finish-upgrade", ROUTE_EXACT, METHOD_POST, ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                members_serve_finish_upgrade},
     {"/reset-clock",  ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                members_serve_reset_clock},
 
-    {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                tokens_serve_list, PAGE},
-    {"/tokens",       ROUTE_EXACT, METHOD_POST,   ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, NULL,               tokens_serve_create},
+    {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                token_lists_serve_all, PAGE},
+    {"/tokens",       ROUTE_EXACT, METHOD_POST,   ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, NULL,               tokens_serve_with_body},
+    {"/tokens/",      ROUTE_BELOW, METHOD_PUT,    ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, tokens_prepare_id,  tokens_serve_with_body},
     {"/tokens/",      ROUTE_BELOW, METHOD_DELETE, ACCESS_TOKENS,   force_parameter,   0,                    tokens_prepare_id,   serve_write},
-    {"/whoami",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                tokens_serve_own, PAGE},
+    {"/whoami",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                token_lists_serve_own, PAGE},
 
     {"/status",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_status},
     {"/nodes",        ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    since_parameter,   0,                    nodes_prepare,       nodes_serve, PAGE},

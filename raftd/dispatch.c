@@ -176,6 +176,7 @@ const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
     [PROTO_READ_INDEX]     = {raftd_on_read_index, LEADER, BY_MODE, IF_LOST,    SMALL, WRITE_MS,  reads_refuse},
     [PROTO_LEASE]          = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
     [PROTO_LEASE_LIST]     = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
+    [PROTO_TOKEN_TIMES]    = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
     [PROTO_RENEW]          = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    SMALL, WRITE_MS,  leases_refuse},
     [PROTO_RENEW_KEYS]     = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    SMALL, WRITE_MS,  leases_refuse},
     [PROTO_JOIN]           = {raftd_on_join,       LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},

@@ -332,6 +332,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_LEASE_POLL] = pass_to_expiry_on_poll,
     [PROTO_LEASE_USE] = pass_to_expiry_on_use,
     [PROTO_LEASE_LIST_USE] = pass_to_expiry_on_list,
+    [PROTO_TOKEN_TIMES_USE] = pass_to_expiry_on_list,
     [PROTO_RENEW_USE] = pass_to_expiry_on_renew,
     [PROTO_RENEW_KEYS_USE] = pass_to_expiry_on_renew,
     [PROTO_LEASE_DUE] = pass_to_expiry_on_due,

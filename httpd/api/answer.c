@@ -29,7 +29,8 @@ static const struct {
      "this Idempotency-Key was already used for a different request, or by another client; "
      "nothing was changed"},
     {PROTO_STATUS_BAD_REQUEST, HTTP_BAD_REQUEST, "invalid request; nothing was changed"},
-    {PROTO_STATUS_NO_TOKEN, HTTP_UNAUTHORIZED, "the token was deleted; nothing was changed"},
+    {PROTO_STATUS_NO_TOKEN, HTTP_UNAUTHORIZED,
+     "the token was deleted, or has expired; nothing was changed"},
     {PROTO_STATUS_REFUSED, HTTP_CONFLICT, "refused; nothing was changed"},
     {PROTO_STATUS_UNREACHABLE, HTTP_BAD_GATEWAY, "the node cannot be reached; nothing was changed"},
     {PROTO_STATUS_BUSY, HTTP_SERVICE_UNAVAILABLE, "overloaded; nothing was done", OVERRUN_BACKLOG},
@@ -85,12 +86,15 @@ void answer_set_problem(const struct front *front, unsigned status, const struct
     availability_explain(front, problem);
 }
 
-/* httpd has checked the rights before, but the token was deleted in the meantime, or it may not use
- * the lease. */
+/* httpd has checked the rights before, but the token has ended or changed in the meantime, or it may not
+ * use the lease. */
 static void set_refusal(const struct request *request, unsigned status, struct problem *problem)
 {
+    bool may_use_lease = request->write && request->write->needs_key_budget;
     answer_set_problem(request->front, status, NULL, problem);
-    if (status == PROTO_STATUS_FORBIDDEN) {
+    if (access_has_lost_right(request) || (status == PROTO_STATUS_FORBIDDEN && !may_use_lease)) {
+        access_describe_lost_right(request, problem);
+    } else if (status == PROTO_STATUS_FORBIDDEN) {
         problem_set(problem, HTTP_FORBIDDEN,
                     "the token '%s' lacks the permission 'write' for all keys that this lease may "
                     "have; nothing was changed",

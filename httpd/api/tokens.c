@@ -1,9 +1,11 @@
 #include "httpd/api/tokens.h"
 
+#include "common/entropy.h"
 #include "common/json.h"
 #include "common/json_writer.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/range.h"
+#include "httpd/api/ttl.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/writes/writes.h"
@@ -16,74 +18,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The data of a request that creates or deletes a token. */
+/* The data of a request that creates, changes or deletes a token. */
 struct token_write {
     struct write write;
     struct token token; /* to delete one: only its id */
+    uint64_t ttl_ms, lease; /* 0: it does not expire */
     char secret[TOKEN_SECRET_BYTES + 1];
     uint64_t index;    /* of the entry that has made the change */
     uint64_t until_ms; /* the client is answered then, although this node may not know of it */
 };
 
-/* ---- the list ---- */
-
-static void append_prefixes(struct buffer *into, const struct token *token, uint8_t right,
-                            const char *name)
-{
-    json_begin_array(into, name);
-    for (unsigned i = 0; i < token->prefixes_count; i++) {
-        const struct token_prefix *prefix = &token->prefixes[i];
-        if (prefix->right == right)
-            json_add_string(into, JSON_ELEMENT, prefix->prefix, prefix->prefix_bytes);
-    }
-    json_end_array(into);
-}
-
-static void append_rights(struct buffer *into, const struct token *token)
-{
-    append_prefixes(into, token, TOKEN_READ, "read");
-    append_prefixes(into, token, TOKEN_WRITE, "write");
-    JSON_ADD(into, "cluster", (bool)(token->rights & TOKEN_CLUSTER));
-    JSON_ADD(into, "tokens", (bool)(token->rights & TOKEN_TOKENS));
-}
-
-void tokens_serve_list(struct request *request)
-{
-    const struct token *token;
-    struct buffer body = {0};
-    json_begin_object(&body, JSON_ALONE);
-    json_begin_array(&body, "tokens");
-    for (unsigned i = 0; (token = access_token_at(request->front, i)); i++) {
-        JSON_BEGIN(&body, JSON_ELEMENT, "id", token->id);
-        append_rights(&body, token);
-        json_end_object(&body);
-    }
-    json_end_array(&body);
-    if (access_accounts(request->front)->state.is_enabled)
-        JSON_ADD(&body, "etcd_auth", true);
-    json_end_line(&body);
-    request_answer(request, HTTP_OK, reply_json(&body));
-}
-
-void tokens_serve_own(struct request *request)
-{
-    static const struct token all = {
-        .rights = TOKEN_CLUSTER | TOKEN_TOKENS,
-        .prefixes_count = 2,
-        .prefixes = {{TOKEN_READ, (const uint8_t *)"", 0}, {TOKEN_WRITE, (const uint8_t *)"", 0}}};
-    const char *name = access_client_name(request);
-    const struct token *token = access_token_of(request);
-    struct buffer body = {0};
-    JSON_BEGIN(&body, JSON_ALONE, "id", name);
-    if (request->token == TOKEN_ADMIN || (!request->token && !access_is_certain(request)))
-        token = &all;
-    if (token)
-        append_rights(&body, token);
-    json_end_line(&body);
-    request_answer(request, HTTP_OK, reply_json(&body));
-}
-
-/* ---- the body of POST ---- */
+/* ---- the body of POST and PUT ---- */
 
 static int fail(struct problem *problem, const char *reason)
 {
@@ -116,11 +61,10 @@ static bool read_right(struct json_reader *json, struct token *token, uint8_t ri
     return true;
 }
 
-static bool read_id(struct json_reader *json, struct token *token, uint8_t right)
+static bool read_id(struct json_reader *json, struct token *token)
 {
     char copy[LIMIT_NODE_ID_BYTES_MAX + 1];
     struct json_text text;
-    (void)right;
     if (!json_read_string(json, &text) || text.length >= sizeof(copy))
         return false;
     memcpy(copy, text.bytes, text.length);
@@ -134,7 +78,6 @@ static const struct {
     uint8_t right;
     const char *expected;
 } members[] = {
-    {"id", read_id, 0, "id must have 1 to 64 letters, digits, '.', '_' or '-'"},
     {"read", read_prefixes, TOKEN_READ,
      "read must be a list of prefixes; \"\" stands for all keys"},
     {"write", read_prefixes, TOKEN_WRITE,
@@ -144,30 +87,42 @@ static const struct {
 };
 #define MEMBERS_COUNT (sizeof(members) / sizeof(*members))
 
-static int read_member(struct json_reader *json, struct token *token, struct problem *problem)
+static int read_member(struct json_reader *json, struct token_write *write, bool is_new,
+                       struct problem *problem)
 {
+    struct token *token = &write->token;
     struct json_text name;
     if (!json_read_string(json, &name) || !json_take(json, ':'))
         return fail(problem, "the body is not a JSON object");
+    if (is_new && json_text_is(&name, "id"))
+        return read_id(json, token)
+                   ? 0
+                   : fail(problem, "id must have 1 to 64 letters, digits, '.', '_' or '-'");
+    if (is_new && json_text_is(&name, "ttl"))
+        return ttl_read_json(json, &write->ttl_ms) ? 0 : fail(problem, "ttl must be " TTL_ALLOWED);
     for (unsigned i = 0; i < MEMBERS_COUNT; i++)
         if (json_text_is(&name, members[i].name))
             return members[i].read(json, token, members[i].right)
                        ? 0
                        : fail(problem, members[i].expected);
-    return fail(problem, "unknown member; allowed are id, read, write, cluster and tokens");
+    return problem_set(problem, HTTP_BAD_REQUEST,
+                       "unknown member; allowed are %sread, write, cluster and tokens",
+                       is_new ? "id, ttl, " : "");
 }
 
-static int read_token(struct json_reader json, struct token *token, struct problem *problem)
+static int read_token(struct json_reader json, struct token_write *write, bool is_new,
+                      struct problem *problem)
 {
     int status = 0;
     if (!json_take(&json, '{'))
-        return fail(problem, "the body must be a JSON object with an id");
-    do {
-        status = read_member(&json, token, problem);
-    } while (!status && json_take(&json, ','));
+        return fail(problem, is_new ? "the body must be a JSON object with an id"
+                                    : "the body must be a JSON object with the permissions");
+    for (bool has_more = json_peek(&json) != '}'; !status && has_more;
+         has_more = json_take(&json, ','))
+        status = read_member(&json, write, is_new, problem);
     if (!status && (!json_take(&json, '}') || !json_finished(&json)))
         status = fail(problem, "the body is not a JSON object");
-    if (!status && !token->id[0])
+    if (!status && !write->token.id[0])
         status = fail(problem, "missing id");
     return status;
 }
@@ -214,6 +169,7 @@ static const struct {
     uint16_t status;
     unsigned http_status;
     const char *detail;
+    unsigned only_method; /* 0: any. The last row that matches counts. */
 } failures[] = {
     {PROTO_STATUS_CONDITION_FAILED, HTTP_CONFLICT,
      "there is already a token with this id; delete it first, or use another id"},
@@ -222,6 +178,14 @@ static const struct {
      "this is the last token, and without it clients on the machines of the nodes need none. If "
      "that "
      "is what you want, delete it with conure-repl --data-dir"},
+    {PROTO_STATUS_NOT_FOUND, HTTP_NOT_FOUND,
+     "there is no token with this id, or it has no secret because it has expired or stems from a "
+     "salvage",
+     METHOD_PUT},
+    {PROTO_STATUS_REFUSED, HTTP_CONFLICT,
+     "this is the last token with the permission 'tokens', and without it no client can manage "
+     "tokens. If that is what you want, change it with conure-repl --data-dir",
+     METHOD_PUT},
     {PROTO_STATUS_TOO_LARGE, HTTP_INSUFFICIENT_STORAGE,
      "there are already 1000 tokens, which is the limit"},
 };
@@ -234,12 +198,16 @@ static void answer(struct request *request, const struct result_record *record)
     struct problem problem;
     answer_set_problem(request->front, result.status, NULL, &problem);
     for (unsigned i = 0; i < sizeof(failures) / sizeof(*failures); i++)
-        if (failures[i].status == result.status)
+        if (failures[i].status == result.status &&
+            (!failures[i].only_method || failures[i].only_method == request->method))
             problem_set(&problem, failures[i].http_status, "%s", failures[i].detail);
     if (result.status == PROTO_STATUS_TOO_LARGE)
         problem.limit = OVERRUN_TOKENS;
-    audit_change(request, is_create(request) ? "create_token" : "delete_token", write->token.id,
-                 result.status == PROTO_STATUS_OK ? HTTP_OK : problem.status);
+    audit_change(request,
+                 is_create(request)              ? "create_token"
+                 : request->method == METHOD_PUT ? "change_token"
+                                                 : "delete_token",
+                 write->token.id, result.status == PROTO_STATUS_OK ? HTTP_OK : problem.status);
     write->index = record->index;
     write->until_ms = loop_now_ms(request->server->loop) + HTTPD_TOKEN_CHANGE_MS_MAX;
     request_move(request, NULL);
@@ -254,8 +222,13 @@ static void answer(struct request *request, const struct result_record *record)
 static void encode_command(const struct request *request, struct buffer *into)
 {
     const struct token_write *write = write_of(request);
-    if (is_create(request))
+    if (write->ttl_ms)
+        token_create_expiring_encode(
+            into, &(struct expiring_token){write->lease, write->ttl_ms, write->token});
+    else if (is_create(request))
         token_create_encode(into, &write->token);
+    else if (request->method == METHOD_PUT)
+        token_change_encode(into, &write->token);
     else
         token_delete_encode(into, &write->token);
 }
@@ -265,27 +238,39 @@ static const struct write_kind kind = {.encode_command = encode_command, .answer
 static struct token_write *set_data(struct request *request)
 {
     struct token_write *write = memory_new_zeroed(1, sizeof(*write));
-    write->write = (struct write){.kind = &kind,
-                                  .operation = is_create(request) ? COMMAND_CREATE_TOKEN
-                                                                  : COMMAND_DELETE_TOKEN,
-                                  .may_use_reserve = !is_create(request),
-                                  .is_open_ended = true};
+    write->write =
+        (struct write){.kind = &kind,
+                       .operation = is_create(request)              ? COMMAND_CREATE_TOKEN
+                                    : request->method == METHOD_PUT ? COMMAND_CHANGE_TOKEN
+                                                                    : COMMAND_DELETE_TOKEN,
+                       .may_use_reserve = !is_create(request),
+                       .is_open_ended = true};
     request_set_data(request, write, free);
     request->write = &write->write;
     return write;
 }
 
-void tokens_serve_create(struct request *request)
+static void make_secrets(struct token_write *write)
 {
-    struct token_write *write = set_data(request);
+    token_text_make_secret(write->secret);
+    access_hash_secret(write->secret, TOKEN_SECRET_BYTES, write->token.hash);
+    if (!write->ttl_ms)
+        return;
+    write->write.operation = COMMAND_CREATE_EXPIRING_TOKEN;
+    write->lease = entropy_unrepeatable_number() | TOKEN_LEASE_MIN;
+}
+
+void tokens_serve_with_body(struct request *request)
+{
+    struct token_write *write = is_create(request) ? set_data(request) : write_of(request);
     struct problem problem;
-    if (read_token(json_reader_of(request->body.bytes, request->body.length), &write->token,
-                   &problem)) {
+    if (read_token(json_reader_of(request->body.bytes, request->body.length), write,
+                   is_create(request), &problem)) {
         request_answer_problem(request, &problem);
         return;
     }
-    token_text_make_secret(write->secret);
-    access_hash_secret(write->secret, TOKEN_SECRET_BYTES, write->token.hash);
+    if (is_create(request))
+        make_secrets(write);
     writes_add(request->front->writes, request);
 }
 
@@ -338,7 +323,8 @@ int tokens_prepare_id(struct request *request, struct problem *problem)
     if (length >= sizeof(id) || config_parse_node_id(id, write->token.id, NULL))
         return problem_set(problem, HTTP_NOT_FOUND, "there is no token with this id");
     int status = range_read_flag(uri, "force", &is_forced, problem);
-    if (status || is_forced || strcmp(write->token.id, TOKEN_SALVAGE_ID))
+    if (status || is_forced || request->method == METHOD_PUT ||
+        strcmp(write->token.id, TOKEN_SALVAGE_ID))
         return status;
     return check_salvage_token(request, problem);
 }

@@ -1,15 +1,15 @@
-/* The path /tokens: lists, creates and deletes access tokens (proto/commands/token.h).
+/* The path /tokens: creates, changes and deletes access tokens (proto/commands/token.h).
  *
- *   POST /tokens  {"id":"ci", "read":[""], "write":["app/"], "cluster":true, "tokens":true}
+ *   POST /tokens    {"id":"ci", "ttl":"1h", "read":[""], "write":["app/"], "cluster":true, "tokens":true}
+ *   PUT /tokens/ci  {"read":["app/"]}
  *
- * All members except the id are optional. The answer contains the complete token, which cannot be
- * shown again: the cluster stores only a hash of its secret. */
+ * All members except the id are optional. The answer to POST contains the complete token, which cannot be
+ * shown again: the cluster stores only a hash of its secret. PUT replaces all permissions. */
 #pragma once
 
 #include "httpd/http/request.h"
 
+/* For PUT and DELETE. */
 int tokens_prepare_id(struct request *request, struct problem *problem);
-void tokens_serve_list(struct request *request);
-/* GET /whoami: the rights of the client. Of an etcd user, it has only the name. */
-void tokens_serve_own(struct request *request);
-void tokens_serve_create(struct request *request);
+/* For POST and PUT. */
+void tokens_serve_with_body(struct request *request);

@@ -95,12 +95,6 @@ static bool read_scalar(struct json_reader *json, struct json_text *ret_text)
     return is_value;
 }
 
-static bool read_ttl(struct json_reader *json, uint64_t *ret_ms)
-{
-    struct json_text text;
-    return read_scalar(json, &text) && ttl_read(text.bytes, text.length, ret_ms);
-}
-
 static bool read_amount(struct json_reader *json, struct json_text *ret_text)
 {
     return read_scalar(json, ret_text) &&
@@ -121,7 +115,7 @@ static bool read_kind(struct json_reader *json, enum kind kind, void *into)
     case KIND_BOOL:
         return json_read_bool(json, into);
     case KIND_TTL:
-        return read_ttl(json, into);
+        return ttl_read_json(json, into);
     case KIND_AMOUNT:
         return read_amount(json, into);
     }

@@ -23,6 +23,15 @@ bool ttl_read(const void *text, size_t length, uint64_t *ret_ttl_ms)
     return ttl_read_duration(text, length, LIMIT_TTL_MS_MIN, LIMIT_TTL_MS_MAX, ret_ttl_ms);
 }
 
+bool ttl_read_json(struct json_reader *json, uint64_t *ret_ttl_ms)
+{
+    struct json_text text;
+    if (json_peek(json) == '"')
+        return json_read_string(json, &text) && ttl_read(text.bytes, text.length, ret_ttl_ms);
+    const uint8_t *number = json->at;
+    return json_skip_value(json) && ttl_read(number, (size_t)(json->at - number), ret_ttl_ms);
+}
+
 int ttl_read_query(const struct uri *uri, struct key_lease *ret_lease, struct problem *problem)
 {
     const struct uri_parameter *ttl = uri_find(uri, "ttl"), *lease = uri_find(uri, "lease");

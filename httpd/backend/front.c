@@ -99,7 +99,7 @@ static void at_turn_end(void *context)
     figures_publish(front);
 }
 
-/* Tokens were created or deleted, or storaged has just been connected. */
+/* The tokens have changed, or storaged has just been connected. */
 static void on_tokens(struct front *front)
 {
     release_if_ready(front);

@@ -151,7 +151,7 @@ struct front {
     bool is_refreshing; /* its READ_INDEX must be forwarded */
     struct audit audit;
     void (*on_refusal)(const struct request *request, const struct problem *problem);
-    void (*on_tokens)(struct front *front); /* called when tokens were created or deleted */
+    void (*on_tokens)(struct front *front); /* called when the tokens have changed */
 
     struct writes *writes;
     struct own_retry upgrade; /* upgrade.h */

@@ -77,13 +77,14 @@ static void on_refused(struct request *request, unsigned status)
         call_fail_status(&call->call, status);
 }
 
-/* A write that is refused like a put, but has no effect. */
+/* A write that is refused like a put, but has no effect. With a key budget, it needs no right `cluster`. */
 static void try_write(void *context)
 {
     static const struct write_kind kind = {
         .encode_command = confirm_encode, .answer = on_written, .fail = on_refused};
     struct call *call = context;
-    call->write = (struct write){.kind = &kind, .operation = CONFIRM_OPERATION};
+    call->write =
+        (struct write){.kind = &kind, .operation = CONFIRM_OPERATION, .needs_key_budget = true};
     call->request->head.idempotency_key = NULL; /* it has no meaning for this request */
     writes_add(call->request->front->writes, call->request);
 }

@@ -232,6 +232,8 @@
  * after this time in any case. */
 #define HTTPD_TOKEN_CHANGE_MS_MAX 3000u
 #define HTTPD_TOKEN_POLL_MS 2u /* until the other httpds of the node know it, too */
+/* Only the leader knows when tokens expire. After this time, they are shown without the remaining time. */
+#define HTTPD_TOKEN_TIMES_MS_MAX 1000u
 /* A front end asks the leader at most this often on behalf of the requests that it would deny
  * (backend/auth/refresh.h). They wait for the next time. */
 #define HTTPD_REFRESH_PACE_MS 5u

@@ -429,6 +429,7 @@ static void admit(struct request *request, int status, struct problem *problem)
     if (!status)
         status = admit_body(request, problem);
     if (!status) {
+        request->prepared_needs_bytes = request->needs.length;
         enter(request, REQUEST_AUTHORIZED);
         return;
     }
@@ -544,7 +545,7 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
     return true;
 }
 
-/* The client's token may have been deleted while the request was waiting. Another token does not
+/* The client's token may have been deleted or changed while the request was waiting. Another token does not
  * replace it, because `prepare` has checked the rights of the first one. */
 static int authorize_again(struct request *request, struct problem *problem)
 {
@@ -586,6 +587,7 @@ void request_serve(struct request *request)
 void request_serve_again(struct request *request)
 {
     request_stop_waiting(request);
+    request->needs.length = request->prepared_needs_bytes;
     enter(request, REQUEST_AUTHORIZED);
     request_serve(request);
 }
@@ -606,6 +608,7 @@ void request_resume(struct request *request, enum request_knowledge knowledge)
     request->knowledge = knowledge;
     if (request->state == REQUEST_CHECKING) {
         drop_data(request);
+        request->needs.length = 0;
         admit(request, 0, &problem);
         request_wake(request);
     } else if (request->state == REQUEST_ANSWERED) {
@@ -684,6 +687,7 @@ void request_end(struct request *request)
     request->trailers.length = 0;
     request_drop_body(request);
     buffer_clear(&request->text, HTTPD_BODY_KEEP_BYTES_MAX);
+    buffer_clear(&request->needs, HTTPD_BODY_KEEP_BYTES_MAX);
     enter(request, REQUEST_IDLE);
 }
 
@@ -693,5 +697,6 @@ void request_free(struct request *request)
         request_end(request);
     buffer_free(&request->body);
     buffer_free(&request->text);
+    buffer_free(&request->needs);
     buffer_free(&request->trailers);
 }

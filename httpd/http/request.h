@@ -96,6 +96,10 @@ struct request {
     uint64_t token;             /* the number of its token (proto/commands/token.h); 0: none */
     struct request_credentials *credentials; /* of the connection */
     enum request_knowledge knowledge;
+    /* The rights that its token has used so far (backend/auth/access_keys.c). A handler that begins again
+     * keeps only those from before the handler. */
+    struct buffer needs;
+    size_t prepared_needs_bytes;
 
     unsigned method; /* enum route_method */
     /* Set by the route if the answer may take minutes. A client that shuts down its side in the

@@ -60,10 +60,47 @@ void token_create_encode(struct buffer *into, const struct token *token)
     token_encode(into, token);
 }
 
+static int decode_after(uint8_t operation, struct bytes command, struct token *ret_token)
+{
+    return command_operation_of(command) == operation
+               ? token_decode(command.bytes + 1, command.length - 1, ret_token)
+               : -EPROTO;
+}
+
 int token_create_decode(const uint8_t *bytes, size_t length, struct token *ret_token)
 {
-    return length > 0 && bytes[0] == COMMAND_CREATE_TOKEN
-               ? token_decode(bytes + 1, length - 1, ret_token)
+    return decode_after(COMMAND_CREATE_TOKEN, (struct bytes){bytes, length}, ret_token);
+}
+
+void token_change_encode(struct buffer *into, const struct token *token)
+{
+    wire_put_u8(into, COMMAND_CHANGE_TOKEN);
+    token_encode(into, token);
+}
+
+int token_change_decode(const uint8_t *bytes, size_t length, struct token *ret_token)
+{
+    return decode_after(COMMAND_CHANGE_TOKEN, (struct bytes){bytes, length}, ret_token);
+}
+
+static const struct format expiring_format = {
+    sizeof(struct expiring_token),
+    MEMBERS(TAG(COMMAND_CREATE_EXPIRING_TOKEN),
+            MEMBER_FROM_TO(expiring_token, lease, TOKEN_LEASE_MIN, UINT64_MAX),
+            MEMBER_FROM_TO(expiring_token, ttl_ms, LIMIT_TTL_MS_MIN, LIMIT_TTL_MS_MAX))};
+
+void token_create_expiring_encode(struct buffer *into, const struct expiring_token *command)
+{
+    format_put(into, &expiring_format, command);
+    token_encode(into, &command->token);
+}
+
+int token_create_expiring_decode(const uint8_t *bytes, size_t length,
+                                 struct expiring_token *ret_command)
+{
+    struct wire_reader reader = wire_reader_of(bytes, length);
+    return format_get(&reader, &expiring_format, ret_command)
+               ? token_decode(reader.at, reader.left, &ret_command->token)
                : -EPROTO;
 }
 
@@ -104,3 +141,18 @@ static const struct format record_format = {
 
 const struct format tokens_ok_format = {
     sizeof(struct tokens_head), MEMBERS(MEMBER(tokens_head, version)), .record = &record_format};
+
+static bool newer_is_valid(const void *value)
+{
+    const struct newer_token *record = value;
+    struct token token;
+    return !token_decode(record->token, record->token_bytes, &token);
+}
+
+static const struct format newer_format = {
+    sizeof(struct newer_token),
+    MEMBERS(MEMBER(newer_token, number), MEMBER(newer_token, ttl_ms),
+            MEMBER(newer_token, is_changed), BLOB(newer_token, token, 1, TOKEN_BYTES_MAX)),
+    .is_valid = newer_is_valid};
+
+const struct format newer_tokens_format = {0, NO_MEMBERS, .record = &newer_format};

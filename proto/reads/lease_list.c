@@ -15,6 +15,10 @@ const struct format lease_list_use_format = {sizeof(struct lease_list_use),
                                                      MEMBER(lease_list_use, index_min),
                                                      LEASE_LIST(lease_list_use, list.))};
 
+const struct format token_times_use_format = {
+    sizeof(struct lease_list_use),
+    MEMBERS(MEMBER(lease_list_use, leadership), MEMBER(lease_list_use, index_min))};
+
 static const struct format listed_format = {
     sizeof(struct listed_lease),
     MEMBERS(MEMBER(listed_lease, id), MEMBER(listed_lease, ttl_ms),

@@ -2,7 +2,10 @@
  *
  * Only the leader knows how much time a lease has left. So the call takes the same way as LEASE
  * (lease.h): from httpd to the leader's raftd, and in LEASE_LIST_USE to its storaged. LEASE_LISTED and
- * LEASE_LIST_USED have the same format. Each page is the state when it was read. */
+ * LEASE_LIST_USED have the same format. Each page is the state when it was read.
+ *
+ * TOKEN_TIMES and TOKEN_TIMES_USE take the same way, and have the same replies. These list the leases of
+ * all tokens that expire, with the number of the token as the id. */
 #pragma once
 
 #include "common/limits.h"
@@ -34,6 +37,7 @@ struct lease_list_use {
     struct lease_list list;
 };
 MESSAGE_FORMAT(lease_list_use, lease_list_use)
+MESSAGE_FORMAT(token_times_use, lease_list_use) /* without `list` */
 
 struct lease_listed_head {
     uint16_t status; /* OK, UNAVAILABLE or BUSY */

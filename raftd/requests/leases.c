@@ -25,7 +25,7 @@ struct pending_lease {
     struct leases *leases;
     uint64_t read;          /* 0: free */
     struct bus_route route; /* zeros: the next leader responds */
-    uint16_t type;          /* PROTO_LEASE, PROTO_LEASE_LIST, PROTO_RENEW or PROTO_RENEW_KEYS */
+    uint16_t type;          /* LEASE, LEASE_LIST, TOKEN_TIMES, RENEW or RENEW_KEYS */
     const struct renew_messages *renewals; /* for the last two */
     uint64_t forwarder;
     union {
@@ -101,10 +101,15 @@ static bool propose(struct leases *leases, const struct buffer *message)
 
 /* ---- renewing and showing ---- */
 
+static bool is_list(uint16_t type)
+{
+    return type == PROTO_LEASE_LIST || type == PROTO_TOKEN_TIMES;
+}
+
 static uint16_t reply_type(uint16_t type)
 {
     return renew_messages_of(type)    ? renew_messages_of(type)->reply
-           : type == PROTO_LEASE_LIST ? PROTO_LEASE_LISTED
+           : is_list(type) ? PROTO_LEASE_LISTED
                                       : PROTO_LEASE_OK;
 }
 
@@ -113,7 +118,7 @@ static void refuse(const struct bus_route *route, uint16_t type, uint16_t status
     struct buffer body = {0};
     if (renew_messages_of(type))
         format_begin(&body, renew_messages_of(type)->reply_format, &(struct renewed_head){status});
-    else if (type == PROTO_LEASE_LIST)
+    else if (is_list(type))
         lease_listed_begin(&body, &(struct lease_listed_head){.status = status});
     else
         lease_ok_begin(&body, &(struct lease_reply){.status = status});
@@ -137,6 +142,8 @@ static int decode(const struct request *request, struct pending_lease *ret_pendi
     if (ret_pending->renewals)
         return format_decode_list(&body, ret_pending->renewals->call_format, &ret_pending->renew,
                                   &renewals);
+    if (request->type == PROTO_TOKEN_TIMES)
+        return 0;
     return request->type == PROTO_LEASE_LIST ? lease_list_decode(&body, &ret_pending->list)
                                              : lease_decode(&body, &ret_pending->request);
 }
@@ -291,6 +298,10 @@ static uint16_t encode_use(struct buffer *into, const struct pending_lease *pend
     if (pending->type == PROTO_LEASE_LIST) {
         lease_list_use_encode(into, &(struct lease_list_use){leadership, index_min, pending->list});
         return PROTO_LEASE_LIST_USE;
+    }
+    if (pending->type == PROTO_TOKEN_TIMES) {
+        token_times_use_encode(into, &(struct lease_list_use){leadership, index_min});
+        return PROTO_TOKEN_TIMES_USE;
     }
     lease_use_encode(into, &(struct lease_use){leadership, index_min, pending->request});
     return PROTO_LEASE_USE;

@@ -228,15 +228,27 @@ static int enter_bucket(void *context, const struct bolt_entry *entry)
                           entry->value.length - BOLT_BUCKET_BYTES);
 }
 
-int bolt_walk(struct bolt_reader *reader, const char *bucket, bolt_visit_fn *fn, void *context)
+static int walk_bucket(struct bolt_reader *reader, const char *bucket, bool is_required,
+                       bolt_visit_fn *fn, void *context)
 {
     struct search search = {.name = {(const uint8_t *)bucket, strlen(bucket)},
                             .bucket = {.reader = reader, .fn = fn, .context = context}};
     struct walk buckets = {.reader = reader, .fn = enter_bucket, .context = &search};
     int code = finish_walk(&buckets, descend_to_page(&buckets, reader->root, 0));
-    if (!code && !search.bucket.depth)
+    if (!code && !search.bucket.depth && is_required)
         return error_set(reader->error, -EBADMSG,
                          "this bbolt file is damaged, or not from etcd: it has no bucket \"%s\"",
                          bucket);
     return finish_walk(&search.bucket, code);
+}
+
+int bolt_walk(struct bolt_reader *reader, const char *bucket, bolt_visit_fn *fn, void *context)
+{
+    return walk_bucket(reader, bucket, true, fn, context);
+}
+
+int bolt_walk_if_present(struct bolt_reader *reader, const char *bucket, bolt_visit_fn *fn,
+                         void *context)
+{
+    return walk_bucket(reader, bucket, false, fn, context);
 }

@@ -30,6 +30,9 @@ int bolt_open(struct bolt_reader *reader);
  * The bucket must exist. */
 typedef int bolt_visit_fn(void *context, const struct bolt_entry *entry);
 int bolt_walk(struct bolt_reader *reader, const char *bucket, bolt_visit_fn *fn, void *context);
+/* The same for a bucket that may be missing. */
+int bolt_walk_if_present(struct bolt_reader *reader, const char *bucket, bolt_visit_fn *fn,
+                         void *context);
 /* Replaces the content of `into`. */
 int bolt_read(struct bolt_reader *reader, uint64_t offset, size_t length, struct buffer *into);
 /* Sets the text, and returns -EBADMSG. */

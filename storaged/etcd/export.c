@@ -210,11 +210,17 @@ static int encode_role(struct exporter *exporter, const struct tree_record *reco
     return auth_export_role(record, &exporter->message);
 }
 
+/* 0: its deadline is not saved. */
+static uint64_t left_ms_of(const struct exporter *exporter, struct lease_info lease)
+{
+    uint64_t now_ms = exporter->clock.time_ms;
+    return lease.deadline_ms ? MAX(lease.deadline_ms, now_ms + 1) - now_ms : 0;
+}
+
 static int encode_lease(struct exporter *exporter, const struct tree_record *record)
 {
     struct lease_info lease = leases_decode(record);
-    uint64_t now_ms = exporter->clock.time_ms;
-    uint64_t left_ms = lease.deadline_ms ? MAX(lease.deadline_ms, now_ms + 1) - now_ms : 0;
+    uint64_t left_ms = left_ms_of(exporter, lease);
     struct field_value fields[FIELDS_COUNT] = {
         [LEASE_FIELD_ID].number = lease.id,
         [LEASE_FIELD_TTL].number = howmany(lease.ttl_ms, 1000),
@@ -228,6 +234,13 @@ static int copy_value(struct exporter *exporter, const struct tree_record *recor
 {
     buffer_append(&exporter->message, record->value.bytes, record->value.length);
     return 0;
+}
+
+/* The time that is left precedes the value. */
+static int encode_token_lease(struct exporter *exporter, const struct tree_record *record)
+{
+    wire_put_u64(&exporter->message, left_ms_of(exporter, leases_decode(record)));
+    return copy_value(exporter, record);
 }
 
 /* In the order of their names. etcdutl needs the empty ones. */
@@ -244,6 +257,7 @@ static const struct bucket {
     {BUCKET_USERS, NULL, RECORD_USER, encode_user},
     {"cluster"},
     {BUCKET_LEASE_OWNERS, NULL, 'O', copy_value},
+    {BUCKET_TOKEN_LEASES, NULL, 'X', encode_token_lease},
     {BUCKET_TOKENS, NULL, 'P', copy_value},
     {BUCKET_KEYS, add_key},
     {BUCKET_LEASES, NULL, 'L', encode_lease},

@@ -9,6 +9,7 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
+#include "storaged/store/token_leases.h"
 
 #include <errno.h>
 #include <sys/param.h>
@@ -149,6 +150,24 @@ static int read_lease_owner(void *context, const struct bolt_entry *entry)
     return add_token(context, 'O', entry);
 }
 
+/* The lease clock begins at 0, so the time that is left is the deadline. */
+static int read_token_lease(void *context, const struct bolt_entry *entry)
+{
+    struct import *import = context;
+    struct wire_reader value = wire_reader_of(entry->value.bytes, entry->value.length);
+    uint64_t left_ms = wire_get_u64(&value);
+    struct token token;
+    if (entry->key.length != 8 || value.failed || value.left <= TOKEN_LEASE_HEAD_BYTES ||
+        left_ms > INT64_MAX ||
+        token_decode(value.at + TOKEN_LEASE_HEAD_BYTES, value.left - TOKEN_LEASE_HEAD_BYTES,
+                     &token))
+        return bolt_damaged(import->reader, entry->offset, "a token is invalid");
+    uint64_t id = records_load_number(entry->key.bytes);
+    import->has_deadlines = import->has_deadlines || left_ms;
+    return add_system(import, system_key_of('X', &id, nullptr), id + left_ms,
+                      (struct bytes){value.at, value.left});
+}
+
 static int read_buckets(struct import *import)
 {
     static const struct {
@@ -164,6 +183,8 @@ static int read_buckets(struct import *import)
     for (size_t i = 0; !code && i < sizeof(buckets) / sizeof(*buckets); i++)
         if (!buckets[i].is_own || is_own(import))
             code = bolt_walk(import->reader, buckets[i].name, buckets[i].read, import);
+    if (!code && is_own(import)) /* release 0.10 has not written it */
+        code = bolt_walk_if_present(import->reader, BUCKET_TOKEN_LEASES, read_token_lease, import);
     return code;
 }
 

@@ -15,6 +15,7 @@
 #define BUCKET_USERS "authUsers"
 #define BUCKET_ROLES "authRoles"
 #define BUCKET_LEASE_OWNERS "conuredbLeaseOwners"
+#define BUCKET_TOKEN_LEASES "conuredbTokenLeases"
 #define BUCKET_TOKENS "conuredbTokens"
 
 #define META_VOTERS "confState"

@@ -2,6 +2,7 @@
 
 #include "storaged/store/leases.h"
 #include "storaged/store/system.h"
+#include "storaged/store/token_leases.h"
 
 #define ID_END 9u /* in the key of a record */
 
@@ -74,6 +75,13 @@ static int mend_lease(struct lease_records *leases, const struct tree_record *re
                              (struct bytes){value, record->value.length});
 }
 
+static int forget_token_deadline(struct store *store, const struct tree_record *record)
+{
+    struct token_lease lease = token_leases_decode(record);
+    lease.info.deadline_ms = 0;
+    return token_leases_put(store, &lease);
+}
+
 int lease_records_mend(struct lease_records *leases, const struct tree_record *record)
 {
     struct bytes name = record->key;
@@ -86,6 +94,8 @@ int lease_records_mend(struct lease_records *leases, const struct tree_record *r
                          system_id_in(name));
     if (kind == 'N' || (kind == 'O' && !lease_records_have(leases->store, system_id_in(name))))
         return system_remove(leases->store, name);
+    if (kind == 'X' && !system_has(leases->store, 'E'))
+        return forget_token_deadline(leases->store, record);
     return kind == 'L' ? mend_lease(leases, record) : 0;
 }
 

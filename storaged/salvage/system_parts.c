@@ -14,7 +14,7 @@ static const struct part {
     {PART_LEASES, "L", 0, "Leases may be missing."},
     {PART_LOCKS, "JQW", 'W', "Any locks were released."},
     {PART_USERS, "BRSU", RECORD_AUTH, "Any users and roles of etcd were dropped."},
-    {PART_TOKENS, "OP", 0, "Tokens may be missing. Check conure-repl token list."},
+    {PART_TOKENS, "OPX", 0, "Tokens may be missing. Check conure-repl token list."},
     {PART_RESULTS, "IT", 'T', "Any idempotency keys were dropped."},
 };
 #define PARTS_END (parts + sizeof(parts) / sizeof(*parts))

@@ -10,6 +10,7 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/once.h"
+#include "storaged/store/token_leases.h"
 #include "storaged/store/tokens.h"
 
 #include <errno.h>
@@ -179,7 +180,7 @@ static void load_leases(void *context)
     int code = 0;
     for (unsigned i = 0; !code && i < LOAD_LEASES_MAX; i++) {
         code = expiry->loaded_id < UINT64_MAX
-                   ? leases_find(expiry->store, expiry->loaded_id + 1, &lease)
+                   ? token_leases_find_any(expiry->store, expiry->loaded_id + 1, &lease)
                    : STORE_NOT_FOUND;
         if (!code)
             code = lease_times_load(expiry->times, &lease);
@@ -469,15 +470,25 @@ int expiry_on_renew(struct expiry *expiry, struct bus_request *request)
     return code;
 }
 
+/* TOKEN_TIMES_USE has no `list`. */
+static int decode_list(struct bus_request request, struct lease_list_use *ret_use)
+{
+    const struct format *format =
+        request.type == PROTO_TOKEN_TIMES_USE ? &token_times_use_format : &lease_list_use_format;
+    return format_decode(&request.body, format, ret_use);
+}
+
 static void answer_list(void *context, struct bus_request *request, bool in_time)
 {
     struct expiry *expiry = context;
     struct lease_list_use use;
-    if (lease_list_use_decode(&request->body, &use))
+    if (decode_list(*request, &use))
         return; /* it was checked when it arrived */
     if (in_time) {
         set_leadership(expiry, use.leadership);
-        lease_pages_fill(expiry->store, expiry->times, &use.list, &expiry->reply);
+        lease_pages_fill(expiry->store, expiry->times,
+                         request->type == PROTO_TOKEN_TIMES_USE ? nullptr : &use.list,
+                         &expiry->reply);
     } else {
         lease_listed_begin(&expiry->reply,
                            &(struct lease_listed_head){.status = PROTO_STATUS_UNAVAILABLE});
@@ -488,9 +499,8 @@ static void answer_list(void *context, struct bus_request *request, bool in_time
 
 int expiry_on_list(struct expiry *expiry, struct bus_request *request)
 {
-    struct wire_reader body = request->body;
     struct lease_list_use use;
-    int code = lease_list_use_decode(&body, &use);
+    int code = decode_list(*request, &use);
     if (!code)
         when_applied(expiry, request, use.index_min, answer_list, nullptr);
     return code;

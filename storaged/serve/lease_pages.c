@@ -4,6 +4,7 @@
 #include "proto/message.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
+#include "storaged/store/token_leases.h"
 
 struct page {
     struct store *store;
@@ -13,10 +14,10 @@ struct page {
     unsigned leases;
 };
 
-/* Fills in the members that are not those of a lock. */
+/* Fills in the members that are not those of a lock, and the id unless it is set. */
 static void add(struct page *page, const struct lease_info *lease, struct listed_lease *listed)
 {
-    listed->id = lease->id;
+    listed->id = listed->id ? listed->id : lease->id;
     listed->ttl_ms = lease->ttl_ms;
     listed->remaining_ms = lease_times_remaining_ms(page->times, lease);
     listed->keys_count = lease->keys_count;
@@ -24,7 +25,19 @@ static void add(struct page *page, const struct lease_info *lease, struct listed
     page->leases++;
 }
 
-/* These two return 0, or STORE_NOT_FOUND if nothing follows. */
+/* The functions for a whole page return 0, or STORE_NOT_FOUND if nothing follows. */
+
+static int add_tokens(struct page *page)
+{
+    struct token_lease lease = {};
+    int code = 0;
+    while (!code && lease.info.id < UINT64_MAX) {
+        code = token_leases_find(page->store, lease.info.id + 1, &lease);
+        if (!code)
+            add(page, &lease.info, &(struct listed_lease){.id = lease.number});
+    }
+    return code ? code : STORE_NOT_FOUND;
+}
 
 static int add_leases(struct page *page)
 {
@@ -93,7 +106,9 @@ void lease_pages_fill(struct store *store, const struct lease_times *times,
     struct page page = {store, times, list, into, 0};
     lease_listed_begin(into, NULL);
     struct pager_task task = pager_begin_task(store_pager(store));
-    int code = pager_end_task(task, list->is_of_locks ? add_locks(&page) : add_leases(&page));
+    int code = pager_end_task(task, !list               ? add_tokens(&page)
+                                    : list->is_of_locks ? add_locks(&page)
+                                                        : add_leases(&page));
     lease_listed_finish(into, &(struct lease_listed_head){.status = code < 0 ? PROTO_STATUS_DAMAGED
                                                                              : PROTO_STATUS_OK,
                                                           .more = !code});

@@ -5,7 +5,6 @@
 #include "common/limits.h"
 #include "proto/message.h"
 #include "storaged/serve/user_feed.h"
-#include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
 #include "storaged/store/users.h"
 
@@ -22,7 +21,7 @@ struct token_calls {
     struct user_feed *users;
     struct waiting_list list;
     uint64_t version_seen; /* no call waits for an older one */
-    struct buffer reply;
+    struct buffer reply, newer;
 };
 
 /* Not 0, even if the store is empty. */
@@ -39,21 +38,47 @@ static void add_placeholder(struct buffer *reply)
     buffer_free(&token);
 }
 
+static void add_token(struct token_calls *calls, const struct stored_token *token)
+{
+    struct bytes value = token->value;
+    if (token->is_changed || token->lease.id)
+        newer_tokens_add(&calls->newer,
+                         &(struct newer_token){token->number, token->lease.ttl_ms,
+                                               token->is_changed, value.bytes, value.length});
+    else
+        tokens_ok_add(&calls->reply,
+                      &(struct tokens_record){token->number, value.bytes, value.length});
+}
+
+static bool has_newer(const struct token_calls *calls)
+{
+    return format_count(&calls->newer, &newer_tokens_format) > 0;
+}
+
+static void send_newer(const struct token_calls *calls, struct bus_route route)
+{
+    struct buffer copied = {.bytes = calls->newer.bytes, .length = calls->newer.length};
+    route.correlation = 0;
+    if (has_newer(calls))
+        bus_reply(&route, PROTO_NEWER_TOKENS, &copied);
+}
+
 /* Returns 0, or an error if a page is damaged. */
 static int fill_reply(struct token_calls *calls)
 {
     struct tree_record record;
+    struct stored_token token = {};
     struct pager_task task = pager_begin_task(store_pager(calls->store));
     uint64_t next = 0;
     int code;
+    newer_tokens_begin(&calls->newer);
     tokens_ok_begin(&calls->reply, &(struct tokens_head){version_of(calls)});
-    while (!(code = tokens_next(calls->store, next, &record))) {
-        struct tokens_record token = {system_id_in(record.key), record.value.bytes,
-                                      record.value.length};
-        tokens_ok_add(&calls->reply, &token);
+    while (!(code = tokens_next(calls->store, next, &record)) &&
+           !(code = tokens_resolve(calls->store, &record, &token))) {
+        add_token(calls, &token);
         next = token.number + 1;
     }
-    if (users_are_enabled(calls->store))
+    if (users_are_enabled(calls->store) || has_newer(calls))
         add_placeholder(&calls->reply);
     return pager_end_task(task, code == STORE_NOT_FOUND ? 0 : code);
 }
@@ -92,15 +117,18 @@ static void answer(struct token_calls *calls, bool is_for_all)
             code = fill_reply(calls);
         struct buffer copied = {.bytes = calls->reply.bytes, .length = calls->reply.length};
         bool is_asked = each->route.correlation != 0;
-        if (!code && !user_feed_add(calls->users, &each->route))
+        if (!code && !user_feed_add(calls->users, &each->route)) {
+            send_newer(calls, each->route);
             bus_reply(&each->route, is_asked ? PROTO_TOKENS_OK : PROTO_TOKENS_CHANGED, &copied);
-        else
+        } else {
             report_unreadable(each->route);
+        }
         each->route.correlation = 0;
         call->known_version = version_of(calls);
     }
     calls->version_seen = version_of(calls);
     buffer_clear(&calls->reply, LIMIT_BATCH_BYTES_SOFT);
+    buffer_clear(&calls->newer, LIMIT_BATCH_BYTES_SOFT);
 }
 
 void token_calls_on_applied(struct token_calls *calls)
@@ -156,5 +184,6 @@ void token_calls_free(struct token_calls *calls)
         call_end((struct token_call *)LIST_FIRST(&calls->list));
     user_feed_free(calls->users);
     buffer_free(&calls->reply);
+    buffer_free(&calls->newer);
     free(calls);
 }

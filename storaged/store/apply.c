@@ -243,7 +243,10 @@ static int apply_configuration(struct store *store, const struct apply_entry *en
         return -EMSGSIZE;
     memcpy(store->configuration, entry->data, entry->data_bytes);
     store->configuration_bytes = (uint32_t)entry->data_bytes;
+    bool could_change = tokens_may_change(store);
     store_choose_format(store);
+    if (store->has_tokens && could_change != tokens_may_change(store))
+        tokens_on_change(store, store->applied_index + 1);
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #include "proto/commands/work.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
+#include "storaged/store/tokens.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -32,15 +33,17 @@ struct client_rights {
 /* The token, or the name of the user. A certificate has none. */
 static int get_record(struct store *store, uint64_t number, struct bytes *ret_value)
 {
-    bool is_user = user_is_number(number);
-    struct system_key key = system_key_of(is_user ? RECORD_NUMBER : 'P', &number, NULL);
+    struct system_key key = system_key_of(RECORD_NUMBER, &number, NULL);
     struct tree_record record = {0};
+    struct stored_token token = {};
     int code = STORE_NOT_FOUND;
     if (number == USER_CERTIFIED)
         code = store->is_auth_enabled ? STORE_NOT_FOUND : 0;
-    else if (!is_user || store->is_auth_enabled)
+    else if (!user_is_number(number))
+        code = tokens_get(store, number, &token);
+    else if (store->is_auth_enabled)
         code = system_get(store, system_bytes(&key), &record);
-    *ret_value = record.value;
+    *ret_value = user_is_number(number) ? record.value : token.value;
     return code > 0 ? STORE_NO_TOKEN : code;
 }
 

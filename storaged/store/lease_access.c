@@ -20,61 +20,6 @@ static bool may_write_key(const struct rights *rights, struct bytes key)
     return rights_cover(rights, TOKEN_WRITE, key_span_of_key(key));
 }
 
-/* ---- the owner ---- */
-
-static int get_by_id(struct store *store, char kind, uint64_t id, struct tree_record *ret_record)
-{
-    struct system_key key = system_key_of(kind, &id, NULL);
-    return system_get(store, system_bytes(&key), ret_record);
-}
-
-static int check_owner(struct store *store, const struct rights *rights, uint64_t lease)
-{
-    struct tree_record record;
-    struct token owner;
-    int code = get_by_id(store, 'O', lease, &record);
-    if (code)
-        return code < 0 ? code : STORE_FORBIDDEN;
-    if (token_decode(record.value.bytes, record.value.length, &owner))
-        return -EBADMSG;
-    for (unsigned i = 0; i < owner.prefixes_count; i++) {
-        const struct token_prefix *each = &owner.prefixes[i];
-        if (each->right == TOKEN_WRITE &&
-            !may_write_prefix(rights, each->prefix, each->prefix_bytes))
-            return STORE_FORBIDDEN;
-    }
-    return 0;
-}
-
-/* The record 'W' is that of a lock (locks.h). */
-int lease_access_check(struct apply *apply, uint64_t lease, struct bytes own_key)
-{
-    struct store *store = apply->store;
-    const struct rights *rights = NULL;
-    struct tree_record record;
-    uint64_t number = apply->token;
-    bool is_user = user_is_number(number), is_lock = false;
-    if (number == TOKEN_ADMIN || (!number && !tokens_are_required(store)))
-        return 0;
-    int code = 0;
-    if (is_user && !own_key.length) {
-        code = get_by_id(store, 'W', lease, &record);
-        is_lock = !code;
-        if (code == STORE_NOT_FOUND)
-            code = get_by_id(store, 'O', lease, &record);
-        if (code == STORE_NOT_FOUND)
-            return client_exists(store, number);
-    }
-    if (!code)
-        code = client_rights_get(apply, &rights);
-    if (code)
-        return code;
-    if (own_key.length ? may_write_key(rights, own_key) : may_write_prefix(rights, NULL, 0))
-        return 0;
-    return is_lock || (is_user && own_key.length) ? STORE_FORBIDDEN
-                                                  : check_owner(store, rights, lease);
-}
-
 /* ---- the keys ---- */
 
 /* Visits only the first key of the lease (the records 'K' of leases.h) in each span of the rights. */
@@ -115,6 +60,78 @@ int lease_access_check_keys(struct apply *apply, uint64_t lease, struct bytes ow
     if (own_key.length)
         return may_write_key(rights, own_key) ? 0 : STORE_FORBIDDEN;
     return check_spans(apply, rights, lease);
+}
+
+/* ---- the owner ---- */
+
+/* The record 'W' is that of a lock (locks.h). */
+static int get_lock(struct store *store, uint64_t lease, struct bytes *ret_name)
+{
+    struct system_key key = system_key_of('W', &lease, NULL);
+    struct tree_record record;
+    int code = system_get(store, system_bytes(&key), &record);
+    if (!code)
+        *ret_name = (struct bytes){record.value.bytes + sizeof(uint64_t),
+                                   record.value.length - sizeof(uint64_t)};
+    return code;
+}
+
+static bool covers(const struct rights *rights, const struct token *owner)
+{
+    for (unsigned i = 0; i < owner->prefixes_count; i++) {
+        const struct token_prefix *each = &owner->prefixes[i];
+        if (each->right == TOKEN_WRITE &&
+            !may_write_prefix(rights, each->prefix, each->prefix_bytes))
+            return false;
+    }
+    return true;
+}
+
+static int check_creator(struct apply *apply, const struct rights *rights, uint64_t lease)
+{
+    struct bytes name = {};
+    int code = get_lock(apply->store, lease, &name);
+    if (code < 0)
+        return code;
+    bool is_allowed = code ? rights->on_any & TOKEN_WRITE : may_write_key(rights, name);
+    return is_allowed ? check_spans(apply, rights, lease) : STORE_FORBIDDEN;
+}
+
+static int check_owner(struct apply *apply, const struct rights *rights, uint64_t lease)
+{
+    struct lease_owner owner;
+    int code = tokens_get_owner(apply->store, lease, &owner);
+    if (code < 0 || (!code && covers(rights, &owner.token)))
+        return code;
+    return owner.creator == apply->token ? check_creator(apply, rights, lease) : STORE_FORBIDDEN;
+}
+
+int lease_access_check(struct apply *apply, uint64_t lease, struct bytes own_key)
+{
+    struct store *store = apply->store;
+    const struct rights *rights = NULL;
+    uint64_t number = apply->token;
+    bool is_user = user_is_number(number), is_lock = false;
+    if (number == TOKEN_ADMIN || (!number && !tokens_are_required(store)))
+        return 0;
+    int code = 0;
+    if (is_user && !own_key.length) {
+        struct lease_owner owner;
+        code = get_lock(store, lease, &(struct bytes){});
+        is_lock = !code;
+        if (code == STORE_NOT_FOUND)
+            code = tokens_get_owner(store, lease, &owner);
+        if (code == STORE_NOT_FOUND)
+            return client_exists(store, number);
+    }
+    if (!code)
+        code = client_rights_get(apply, &rights);
+    if (code)
+        return code;
+    if (own_key.length ? may_write_key(rights, own_key) : may_write_prefix(rights, NULL, 0))
+        return 0;
+    return is_lock || (is_user && own_key.length) ? STORE_FORBIDDEN
+                                                  : check_owner(apply, rights, lease);
 }
 
 /* ---- renewals ---- */

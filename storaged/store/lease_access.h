@@ -2,6 +2,8 @@
  *
  * A token must be allowed to write everything that the token of the lease's creator could write (the
  * record 'O' of tokens.h). A lease without that record needs a token that may write all keys.
+ * The creator itself may have lost some of these rights since. It keeps the lease while it may write each
+ * of its keys, and the name of its lock.
  *
  * For a user, as in etcd, a lease has no owner, but the user must be allowed to write each of its keys.
  * One of the HTTP API's locks, or one that a token owns, keeps its protection.

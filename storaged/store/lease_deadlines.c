@@ -2,6 +2,9 @@
 #include "storaged/store/lease_record.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
+#include "storaged/store/token_leases.h"
+
+#include <sys/param.h>
 
 int leases_clock(struct store *store, struct lease_clock *ret_clock)
 {
@@ -13,12 +16,23 @@ int leases_clock(struct store *store, struct lease_clock *ret_clock)
     return code < 0 ? code : 0;
 }
 
+/* The id of a token's lease is never used again. */
+static int set_token_deadline(struct store *store, uint64_t id, uint64_t deadline_ms)
+{
+    struct token_lease lease;
+    int code = token_leases_get(store, id, &lease);
+    lease.info.deadline_ms = deadline_ms;
+    return code ? MIN(code, 0) : token_leases_put(store, &lease);
+}
+
 /* Skips a lease that does not exist. */
 static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
                         uint64_t created_index_max)
 {
     struct lease lease;
     int code = lease_get(store, id, &lease);
+    if (code == STORE_NOT_FOUND)
+        return set_token_deadline(store, id, deadline_ms);
     if (code || lease_is_ending(&lease) || lease.created_index > created_index_max)
         return code < 0 ? code : 0;
     lease.created_index = 0;

@@ -12,11 +12,13 @@ static void derive_key(struct store *store)
     struct pager_task task = pager_begin_task(store->pager);
     gnutls_hash_hd_t secrets = sha256_begin();
     struct tree_record record;
+    struct stored_token stored;
     struct token token;
     struct bytes value;
     struct user root;
     for (uint64_t next = 0; !tokens_next(store, next, &record); next = system_id_in(record.key) + 1)
-        if (!token_decode(record.value.bytes, record.value.length, &token))
+        if (!tokens_resolve(store, &record, &stored) &&
+            !token_decode(stored.value.bytes, stored.value.length, &token))
             sha256_add(secrets, token.hash, sizeof(token.hash));
     if (!users_get(store, RECORD_USER, USER_ROOT, &value) &&
         !user_decode(value.bytes, value.length, &root) && root.hash_bytes)

@@ -7,6 +7,7 @@
 #include "storaged/store/live_size.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
+#include "storaged/store/token_leases.h"
 #include "storaged/tree/cursor.h"
 
 #include <ctype.h>
@@ -221,6 +222,14 @@ static void check_owner(struct check *check, const struct tree_record *record)
             "its lease is missing");
 }
 
+/* It may outlive its token (tokens_expire). */
+static void check_token_lease(struct check *check, const struct tree_record *record)
+{
+    struct token_lease lease = token_leases_decode(record);
+    check_token(check, &(struct tree_record){.value = lease.token});
+    require(check, !lease.info.deadline_ms || check->of['E'].records, "the lease clock is missing");
+}
+
 static void note_auth(struct check *check, const struct tree_record *record)
 {
     require(check, !auth_state_decode(record->value.bytes, record->value.length, &check->auth),
@@ -268,6 +277,7 @@ static const struct kind {
     ['U'] = {1, NAME, 1, SIZE_MAX},
     ['V'] = {1, KEY, ORIGIN_SYSTEM_VALUE_BYTES, ORIGIN_SYSTEM_VALUE_BYTES, check_origin},
     ['W'] = {ID, ID, ID + 1, ID + LOCK, check_lock},
+    ['X'] = {ID, ID, TOKEN_LEASE_HEAD_BYTES + 1, SIZE_MAX, check_token_lease},
 };
 
 static bool is_known(const struct kind *kind)

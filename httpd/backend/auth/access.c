@@ -32,10 +32,9 @@ static const struct access_token *token_of(const struct request *request)
     return NULL;
 }
 
-const struct token *access_token_of(const struct request *request)
+const struct access_token *access_token_of(const struct request *request)
 {
-    const struct access_token *found = request->token ? token_of(request) : NULL;
-    return found ? &found->token : NULL;
+    return request->token ? token_of(request) : NULL;
 }
 
 /* NULL: they were revoked, or may have been. */
@@ -68,9 +67,25 @@ bool access_may_trust_ca(const struct front *front)
     return !access->accounts.state.is_enabled && !access->is_salvaged;
 }
 
+bool access_has_lost_right(const struct request *request)
+{
+    const struct access_token *token = request->needs.length ? token_of(request) : nullptr;
+    return token && token->is_changed && !access_covers_needs(request, &token->rights);
+}
+
+void access_describe_lost_right(const struct request *request, struct problem *problem)
+{
+    problem_set(problem, HTTP_FORBIDDEN,
+                "the token '%s' has just lost a permission that this request needs; nothing was "
+                "changed",
+                access_client_name(request));
+    problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
+}
+
 bool access_is_still_valid(const struct request *request)
 {
-    return rights_of(request) && (request->token || !access_is_closed(request->front));
+    return rights_of(request) &&
+           (request->token ? !access_has_lost_right(request) : !access_is_closed(request->front));
 }
 
 const char *access_client_name(const struct request *request)
@@ -239,7 +254,8 @@ int access_deny(const struct request *request, struct problem *problem)
 
 int access_deny_invalid(const struct request *request, struct problem *problem)
 {
-    problem_set(problem, HTTP_UNAUTHORIZED, "the token is not valid; it may have been deleted");
+    problem_set(problem, HTTP_UNAUTHORIZED,
+                "the token is not valid; it may have been deleted, or have expired");
     problem->token_error = PROBLEM_TOKEN_INVALID;
     return access_deny(request, problem);
 }
@@ -372,11 +388,13 @@ int access_check_anonymous(const struct request *request, bool is_trusted, struc
     return refuse(request, problem);
 }
 
-int access_check_right(const struct request *request, uint8_t right, struct problem *problem)
+int access_check_right(struct request *request, uint8_t right, struct problem *problem)
 {
     const struct rights *rights = access_rights(request);
-    if (rights->is_root || (rights->others & right))
+    if (rights->is_root || (rights->others & right)) {
+        access_note_right(request, right);
         return 0;
+    }
     problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the permission '%s'",
                 access_client_name(request), right == TOKEN_TOKENS ? "tokens" : "cluster");
     problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
@@ -385,12 +403,16 @@ int access_check_right(const struct request *request, uint8_t right, struct prob
 
 /* The tokens of a joining node are those of some earlier time. For keys, reads.c and liveness.c refuse
  * what the log does not check. */
-static int check_route(const struct request *request, struct problem *problem)
+static int check_route(struct request *request, struct problem *problem)
 {
     static const uint8_t rights[] = {[ACCESS_CLUSTER] = TOKEN_CLUSTER,
                                      [ACCESS_JOIN] = TOKEN_CLUSTER,
                                      [ACCESS_TOKENS] = TOKEN_TOKENS};
     enum route_access needed = request->route->access;
+    if (access_has_lost_right(request)) { /* since `prepare`, while its body was arriving */
+        access_describe_lost_right(request, problem);
+        return access_deny(request, problem);
+    }
     if (needed == ACCESS_OPTIONAL || needed == ACCESS_TOKEN || needed == ACCESS_KEYS ||
         is_report(request))
         return 0;

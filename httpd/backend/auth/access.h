@@ -13,8 +13,9 @@
  * | anyone else                              | request /livez and /readyz; of etcdd, /version,    |
  * |                                          | /health and the list of members                    |
  *
- * A write carries the number of its token, and is not applied if the token has been deleted in the
- * meantime. Until storaged has sent the tokens for the first time, requests fail with 503.
+ * A write carries the number of its token, and is not applied if the token has been deleted or has lost a
+ * needed right in the meantime. A request notes the rights that it uses, so that a change of its token
+ * ends it only if it loses one of those. Until storaged has sent the tokens for the first time, requests fail with 503.
  *
  * Each check has one of three results: allowed, denied, or not known yet (access_deny). */
 #pragma once
@@ -27,12 +28,22 @@
 
 struct access;
 
+struct access_token {
+    uint64_t number;
+    uint64_t ttl_ms; /* 0: it does not expire */
+    bool is_changed; /* its rights have not always been the same */
+    struct token token;
+    struct rights rights;
+};
+
 struct access *access_new(struct front *front);
 void access_free(struct access *access);
 /* storaged was connected. */
 void access_on_up(struct access *access);
 /* Takes TOKENS_OK or TOKENS_CHANGED. */
 void access_on_tokens(struct access *access, const struct wire_reader *body);
+/* Takes NEWER_TOKENS. Returns 0 or -EPROTO. */
+int access_on_newer_tokens(struct access *access, struct wire_reader body);
 /* Takes USERS. Returns 0 or -EPROTO. */
 int access_on_users(struct access *access, struct wire_reader *body);
 /* Whether storaged has failed to send the tokens or users, and has not sent them since. It may have newer
@@ -94,7 +105,7 @@ bool access_is_throttled(const struct request *request, uint64_t user);
 /* Those of an authorized request, or none if they were revoked. Valid until the next check. */
 const struct rights *access_rights(const struct request *request);
 /* For TOKEN_CLUSTER or TOKEN_TOKENS. Returns 0, or the status in `problem`. */
-int access_check_right(const struct request *request, uint8_t right, struct problem *problem);
+int access_check_right(struct request *request, uint8_t right, struct problem *problem);
 
 /* These check whether the client has `right` (TOKEN_READ or TOKEN_WRITE) for a key, for all keys from
  * `start` to `end` (exclusive; empty: to the last key), or for any key. They return 0, or the status
@@ -103,18 +114,18 @@ int access_check_key(struct request *request, uint8_t right, const uint8_t *key,
                      struct problem *problem);
 int access_check_range(struct request *request, uint8_t right, const struct scan_open *range,
                        struct problem *problem);
-int access_check_any(const struct request *request, uint8_t right, struct problem *problem);
+int access_check_any(struct request *request, uint8_t right, struct problem *problem);
 /* TOKEN_READ for the range of a prefix, or else for parts of it: then it appends the token's prefixes
  * that lie inside, as blobs, and the answer must contain nothing about other keys. */
 int access_check_parts(struct request *request, const struct scan_open *range,
                        struct buffer *prefixes, struct problem *problem);
 /* These check all keys with a prefix, and all keys, if the request does not read or write them
  * itself: it is neither counted nor audited as such. */
-int access_check_prefix(const struct request *request, uint8_t right, struct bytes prefix,
+int access_check_prefix(struct request *request, uint8_t right, struct bytes prefix,
                         struct problem *problem);
-int access_check_all(const struct request *request, uint8_t right, struct problem *problem);
+int access_check_all(struct request *request, uint8_t right, struct problem *problem);
 /* Maintenance of the store needs the right `cluster`, or the right to write all keys. */
-int access_check_maintenance(const struct request *request, struct problem *problem);
+int access_check_maintenance(struct request *request, struct problem *problem);
 /* Whether the client has one of `rights` for each key in a LEASE_OK. `problem` names no key. */
 int access_check_lease_keys(const struct request *request, uint8_t rights, struct message_list keys,
                             struct problem *problem);
@@ -127,8 +138,13 @@ bool access_may_read_all(const struct request *request);
 
 /* Whether a client that was authorized before may continue. This must be checked again before the answer
  * contains data: a node that is behind the others may not know yet that there are tokens, or that one
- * was deleted. storaged sends such a change before it sends newer data. */
+ * was deleted or changed. storaged sends such a change before it sends newer data. A route with `is_stream`
+ * notes no rights, and must check its keys again itself. */
 bool access_is_still_valid(const struct request *request);
+/* Whether the request is no longer valid although its token still exists. */
+bool access_has_lost_right(const struct request *request);
+/* Sets the 403 for that case. */
+void access_describe_lost_right(const struct request *request, struct problem *problem);
 /* Whether this PROTO_STATUS means that storaged refused a write because of the client's token. */
 bool access_is_refusal(unsigned status);
 /* Whether the client is an administrator on this machine, or a node with the cluster key, so that its
@@ -136,13 +152,13 @@ bool access_is_refusal(unsigned status);
 bool access_is_certain(const struct request *request);
 /* The id of the client's token, "admin" or "none", for the audit log. */
 const char *access_client_name(const struct request *request);
-/* Greater than the index of each entry that created or deleted a token and is known here; 0: no
+/* Greater than the index of each entry that changed the tokens and is known here; 0: no
  * tokens are known yet. */
 uint64_t access_version(const struct front *front);
 /* The tokens in the order of their ids. NULL: there are no more. */
-const struct token *access_token_at(const struct front *front, unsigned index);
+const struct access_token *access_token_at(const struct front *front, unsigned index);
 /* The client's token. NULL: it has none. */
-const struct token *access_token_of(const struct request *request);
+const struct access_token *access_token_of(const struct request *request);
 /* The text of which the state contains the hash. */
 void access_hash_secret(const char *secret, size_t secret_bytes,
                         uint8_t ret_hash[TOKEN_HASH_BYTES]);

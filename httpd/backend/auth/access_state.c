@@ -27,13 +27,16 @@ static void forget_tokens(struct access *access)
         rights_free(&access->tokens[--access->count].rights);
     access->has_placeholder = false;
     buffer_free(&access->bytes);
+    buffer_free(&access->newer);
 }
 
-static void add_token(struct access *access, const struct tokens_record *record)
+static void add_token(struct access *access, const struct newer_token *record)
 {
     struct access_token *added = &access->tokens[access->count++];
     access->is_salvaged |= record->number == TOKEN_SALVAGE;
     added->number = record->number;
+    added->ttl_ms = record->ttl_ms;
+    added->is_changed = record->is_changed;
     (void)token_decode(record->token, record->token_bytes, &added->token);
     added->rights = rights_of_token(&added->token);
 }
@@ -47,6 +50,22 @@ static void set_outdated(struct access *access)
 bool access_is_outdated(const struct front *front)
 {
     return front->access->is_outdated;
+}
+
+int access_on_newer_tokens(struct access *access, struct wire_reader body)
+{
+    access->next_newer.length = 0;
+    buffer_append(&access->next_newer, body.at, body.left);
+    return newer_tokens_decode(&body, &(struct message_list){});
+}
+
+static struct message_list take_newer(struct access *access)
+{
+    struct message_list list;
+    access->newer = access->next_newer;
+    access->next_newer = (struct buffer){};
+    struct wire_reader reader = wire_reader_of(access->newer.bytes, access->newer.length);
+    return newer_tokens_decode(&reader, &list) ? (struct message_list){} : list;
 }
 
 void access_on_tokens(struct access *access, const struct wire_reader *body)
@@ -67,12 +86,18 @@ void access_on_tokens(struct access *access, const struct wire_reader *body)
     }
     forget_tokens(access);
     access->bytes = bytes;
-    access->tokens = memory_resize(access->tokens, (list.left + 1) * sizeof(*access->tokens));
+    struct message_list newer = take_newer(access);
+    access->tokens =
+        memory_resize(access->tokens, (list.left + newer.left + 1) * sizeof(*access->tokens));
+    for (struct newer_token each; newer_tokens_next(&newer, &each);)
+        add_token(access, &each);
     while (tokens_ok_next(&list, &record)) {
         if (record.number == USER_PLACEHOLDER)
             access->has_placeholder = true;
         else
-            add_token(access, &record);
+            add_token(access, &(struct newer_token){.number = record.number,
+                                                    .token = record.token,
+                                                    .token_bytes = record.token_bytes});
     }
     if (!access->has_accounts)
         accounts_clear(&access->accounts);
@@ -111,6 +136,7 @@ void access_on_up(struct access *access)
 {
     access->is_new = true;
     access->has_accounts = false;
+    access->next_newer.length = 0;
     ask(access);
 }
 
@@ -157,9 +183,9 @@ uint64_t access_version(const struct front *front)
     return front->access->version;
 }
 
-const struct token *access_token_at(const struct front *front, unsigned index)
+const struct access_token *access_token_at(const struct front *front, unsigned index)
 {
-    return index < front->access->count ? &front->access->tokens[index].token : NULL;
+    return index < front->access->count ? &front->access->tokens[index] : NULL;
 }
 
 const struct access_token *access_find_id(const struct access *access, struct bytes id)
@@ -169,9 +195,11 @@ const struct access_token *access_find_id(const struct access *access, struct by
         return NULL;
     memcpy(wanted.token.id, id.bytes, id.length);
     wanted.token.id[id.length] = '\0';
-    return strlen(wanted.token.id) == id.length
-               ? bsearch(&wanted, access->tokens, access->count, sizeof(wanted), compare_ids)
-               : NULL;
+    if (strlen(wanted.token.id) != id.length)
+        return NULL;
+    const struct access_token *found =
+        bsearch(&wanted, access->tokens, access->count, sizeof(wanted), compare_ids);
+    return found && found->number != TOKEN_EXPIRED ? found : NULL;
 }
 
 /* ---- life ---- */
@@ -189,6 +217,7 @@ void access_free(struct access *access)
         return;
     forget_tokens(access);
     accounts_clear(&access->accounts);
+    buffer_free(&access->next_newer);
     free(access->tokens);
     free(access);
 }

@@ -3,12 +3,6 @@
 
 #include "httpd/backend/auth/access.h"
 
-struct access_token {
-    uint64_t number;
-    struct token token;
-    struct rights rights;
-};
-
 struct access {
     struct front *front;
     struct rpc *rpc;     /* waits in storaged until tokens change */
@@ -17,6 +11,7 @@ struct access {
     bool is_outdated;    /* access_is_outdated */
     uint64_t generation; /* increases with each list, and so invalidates request.credentials */
     struct buffer bytes; /* of the last reply, which contains the prefixes of the tokens */
+    struct buffer newer, next_newer; /* the same of NEWER_TOKENS, and the one for the next reply */
     struct access_token *tokens;
     unsigned count;
     struct accounts accounts;
@@ -26,5 +21,11 @@ struct access {
     bool is_salvaged; /* TOKEN_SALVAGE exists */
 };
 
-/* NULL: it does not exist. */
+/* NULL: it does not exist, or has expired. */
 const struct access_token *access_find_id(const struct access *access, struct bytes id);
+
+/* Notes that the request relies on this right: TOKEN_CLUSTER or TOKEN_TOKENS, or TOKEN_READ or TOKEN_WRITE
+ * for any key. */
+void access_note_right(struct request *request, uint8_t right);
+/* Whether these rights allow everything that the request has relied on. */
+bool access_covers_needs(const struct request *request, const struct rights *rights);

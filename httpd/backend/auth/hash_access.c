@@ -14,10 +14,10 @@ static bool is_privileged(const struct token *token)
 bool hash_access_is_allowed(const struct request *request)
 {
     const struct accounts *accounts = access_accounts(request->front);
-    const struct token *token;
+    const struct access_token *token;
     struct user root;
     for (unsigned i = 0; (token = access_token_at(request->front, i)); i++)
-        if (is_privileged(token))
+        if (is_privileged(&token->token))
             return true;
     return access_may_read_all(request) ||
            (accounts->state.is_enabled && accounts_user(accounts, USER_ROOT, &root) &&

@@ -50,6 +50,7 @@ static const struct rpc_row rows[] = {
     {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      GIVEN,                    CHANGES, .needs_store = true},
     {RAFTD(RENEW_KEYS, KEYS_RENEWED),                   HTTPD_RENEW_CALLS_MAX,      GIVEN,                    CHANGES, .needs_store = true},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true, .needs_store = true},
+    {RAFTD(TOKEN_TIMES, LEASE_LISTED),                  HTTPD_LEASE_LISTS_MAX,      HTTPD_TOKEN_TIMES_MS_MAX, READS, .busy_ms = HTTPD_LEASE_PAUSE_MS, .is_idempotent = true, .needs_store = true},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},
     {RAFTD(SCRUB, SCRUB_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS, .is_status = true},

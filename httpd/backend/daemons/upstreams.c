@@ -105,6 +105,9 @@ static void take_cast(const struct upstream *upstream, uint16_t type, struct wir
         access_on_tokens(upstream->front->access, body);
         return;
     }
+    if (upstream->peer == UPSTREAM_STORAGED && type == PROTO_NEWER_TOKENS &&
+        !access_on_newer_tokens(upstream->front->access, *body))
+        return;
     if (upstream->peer == UPSTREAM_STORAGED && type == PROTO_USERS &&
         !access_on_users(upstream->front->access, body))
         return;

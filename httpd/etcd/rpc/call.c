@@ -46,6 +46,8 @@ const struct etcd_error *call_lost_access(const struct request *request)
 {
     if (access_is_outdated(request->front))
         return &etcd_undecided;
+    if (access_has_lost_right(request))
+        return &etcd_no_permission;
     if (*access_credentials(request)) /* a node that is still open has not checked them */
         return request->token ? &etcd_no_token : &etcd_undecided;
     return request->credentials->certificate[0] ? &etcd_undecided : &etcd_no_token;

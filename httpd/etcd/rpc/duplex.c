@@ -1,6 +1,7 @@
 #include "httpd/etcd/rpc/duplex.h"
 
 #include "common/json_writer.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/refresh.h"
 #include "httpd/backend/drain.h"
 #include "httpd/backend/status/liveness.h"
@@ -246,18 +247,35 @@ static void check_member(struct duplex *duplex)
         duplex_end(duplex, &etcd_stopped);
 }
 
-/* etcd checks a stream only when it begins. For safety, it ends here, but so that a user's client resumes it,
- * perhaps with a new login. That attempt gets the verdict. */
+static bool is_permitted(const struct duplex *duplex)
+{
+    return !duplex->kind->is_permitted || duplex->kind->is_permitted(duplex);
+}
+
+static bool may_have_lost_right(struct duplex *duplex)
+{
+    if (duplex->tokens_version == access_version(duplex->front))
+        return false;
+    duplex->tokens_version = access_version(duplex->front);
+    const struct access_token *token = access_token_of(duplex->out.request);
+    return token && token->is_changed;
+}
+
+/* etcd checks a stream only when it begins. For safety, it ends here, but so that the client of a user or a
+ * changed token resumes it, perhaps with a new login. That attempt gets the verdict. */
 static void check_access(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
-    if (call_has_access(request) || request->token == USER_PLACEHOLDER || duplex->has_ended)
+    if (request->token == USER_PLACEHOLDER || duplex->has_ended)
         return;
-    if (!call_is_of_user(request))
+    if (call_has_access(request)) {
+        if (may_have_lost_right(duplex) && !is_permitted(duplex))
+            duplex_end(duplex, &etcd_undecided);
+    } else if (!call_is_of_user(request)) {
         duplex_end(duplex, call_lost_access(request));
-    else if (!call_identify_again(request) ||
-             (duplex->kind->is_permitted && !duplex->kind->is_permitted(duplex)))
+    } else if (!call_identify_again(request) || !is_permitted(duplex)) {
         duplex_end(duplex, &etcd_undecided);
+    }
 }
 
 static void on_drain_timer(void *context)

@@ -23,7 +23,7 @@ struct duplex_kind {
     void (*on_arrival)(struct duplex *duplex, size_t bytes);
     /* The client can receive more: sends what has happened in the meantime. May be NULL. */
     void (*on_space)(struct duplex *duplex);
-    /* Whether a user who has lost some permission may still read what the stream sends. NULL: each message is
+    /* Whether a client that has lost some permission may still read what the stream sends. NULL: each message is
      * checked. */
     bool (*is_permitted)(const struct duplex *duplex);
     /* This node ends the call, and the client may resume it elsewhere. May be NULL. */
@@ -47,6 +47,7 @@ struct duplex {
     bool is_paused;           /* set by the method: no message is read until the next on_space */
     bool is_held;             /* the next message waits for duplex_is_current */
     size_t refreshed_bytes; /* of messages that had arrived then; request.knowledge is for these */
+    uint64_t tokens_version; /* with which its keys were last checked (access_version) */
     bool has_ended;
     const struct etcd_error *error; /* with which it ends; NULL: none */
 };

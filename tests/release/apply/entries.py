@@ -13,7 +13,8 @@ KEYS = [b"a", b"a/1", b"a/2", b"a/3", b"b", b"b/1", b"b/2", b"c", b"c/1", b"\xff
 PREFIXES = [b"", b"a", b"a/", b"b", b"c/"]
 NAMES = [b"root", b"root", b"ann", b"bob", b""]
 # The MESSAGES_VERSION that has added an operation. Earlier releases must not get it.
-SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12, 35: 14, 36: 14}
+SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9, 34: 12, 35: 14, 36: 14,
+         38: 14, 39: 14}
 
 
 def pack(layout, *numbers):
@@ -175,7 +176,10 @@ class Entries:
         if not self.has_access_control or self.chance(0.45):
             return b"\x0c" + name
         prefixes = self.some(lambda: pack("B", self.pick(1, 2, 2)) + blob(self.pick(*PREFIXES)), 3)
-        return b"\x0b" + bytes(32) + pack("B", self.pick(0, 4, 8)) + name + counted(prefixes)
+        head = b"\x0b"
+        if self.version >= 14:
+            head = self.pick(head, b"\x27", pack("BQQ", 38, 2**63 + self.below(4), self.ttl()))
+        return head + bytes(32) + pack("B", self.pick(0, 4, 8)) + name + counted(prefixes)
 
     def auth(self):
         action = self.pick(*range(12), 0, 0, 0, 2, 2, 5, 5, 5, 7, 7, 9, 9, 9) or int(not self.has_access_control)

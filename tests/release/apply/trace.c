@@ -5,6 +5,7 @@
  * An entry is its length (4 bytes), its kind and its data. The kind 0 restarts the store. */
 #include "storaged/store/eval.h"
 #include "storaged/store/store.h"
+#include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
 #include "storaged/store/users.h"
 
@@ -48,8 +49,8 @@ static void print_user(void *context, const struct users_record *record)
 static void print_tokens(struct store *store)
 {
     struct tree_record record;
-    for (uint64_t next = 0; !tokens_next(store, next, &record); next = record.revision + 1)
-        printf(" token=%" PRIu64, record.revision);
+    for (uint64_t next = 0; !tokens_next(store, next, &record); next = system_id_in(record.key) + 1)
+        printf(" token=%" PRIu64, system_id_in(record.key));
 }
 
 /* What watches get is not part of the state hash. */

@@ -99,10 +99,12 @@ static void transaction(const uint8_t *bytes, size_t length)
 
 static void token(const uint8_t *bytes, size_t length)
 {
-    struct token token;
-    if (!token_decode(bytes, length, &token))
-        for (unsigned i = 0; i < token.prefixes_count; i++)
-            touch(token.prefixes[i].prefix, token.prefixes[i].prefix_bytes);
+    struct expiring_token command;
+    struct token *token = &command.token;
+    if (!token_decode(bytes, length, token) || !token_change_decode(bytes, length, token) ||
+        !token_create_expiring_decode(bytes, length, &command))
+        for (unsigned i = 0; i < token->prefixes_count; i++)
+            touch(token->prefixes[i].prefix, token->prefixes[i].prefix_bytes);
 }
 
 /* Its checksum is made right: what it would refuse must not do harm either. */

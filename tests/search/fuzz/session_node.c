@@ -248,6 +248,7 @@ static const struct {
     {"ipc", PROTO_LEASE_POLL, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_LIST_USE, PROTO_REFUSED, says_nothing},
+    {"ipc", PROTO_TOKEN_TIMES_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_QUOTA_CHECK, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_SCRUB_STEP, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_SNAPSHOT_CLOSE, PROTO_SNAPSHOT_CLOSED, says_nothing},

@@ -147,6 +147,7 @@ static const struct row {
     {"GET /backup", NULL, "a"}, /* needs the rights for the cluster and for all keys */
     {"GET /tokens", NULL, "at"},
     {"POST /tokens", "{\"id\":\"x\"}", "at"},
+    {"PUT /tokens/x", "{}", "at"},
     {"DELETE /tokens/x", NULL, "at"},
     {"GET /whoami", NULL, "acnrtw"},
     {"GET /status", NULL, "acnrtw"},

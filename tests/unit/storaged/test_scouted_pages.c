@@ -256,6 +256,15 @@ static void try_access(void)
                                   .user = (uint8_t *)token.id, .user_bytes = 1});
 }
 
+/* These commands have no scout, and change records of two kinds. */
+static void try_expiring_token(void)
+{
+    struct expiring_token command = {TOKEN_LEASE_MIN + below(1000), 5000, {.id = "expiring"}};
+    TRY(token_create_expiring_encode, &command);
+    TRY(token_change_encode, &command.token);
+    TRY(token_delete_encode, &command.token);
+}
+
 static void try_erasure(void)
 {
     struct buffer command = {0};
@@ -507,6 +516,7 @@ static struct kind {
     {"save deadlines", try_save_deadlines, 2, 0, 0, 0},
     {"lock", try_lock, 4, 3, 0, 0},
     {"access", try_access, 4, 0, 0, 0},
+    {"expiring token", try_expiring_token, 1, 8, 0, 0},
     {"one record", try_one_record, 4, 1, 0, 0},
     {"gets", try_gets, 4, 0, 0, 0},
     {"too many gets", try_too_many_gets, 1, 0, 64, 5},

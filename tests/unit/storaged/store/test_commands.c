@@ -283,6 +283,23 @@ static void build_grant_with_seed(struct buffer *into)
     build_grant(into);
 }
 
+static void build_create_expiring_token(struct buffer *into)
+{
+    token_create_expiring_encode(
+        into, &(struct expiring_token){TOKEN_LEASE_MIN + 1, 5000, {.hash = {1}, .id = "t"}});
+}
+
+static void build_change_token(struct buffer *into)
+{
+    envelope_encode(into, &(struct envelope){.token = TOKEN_ADMIN});
+    token_change_encode(into, &(struct token){.rights = TOKEN_CLUSTER, .id = "t"});
+}
+
+static void build_expire_token(struct buffer *into)
+{
+    lease_revoke_encode(into, &(struct lease_revoke){TOKEN_LEASE_MIN + 1, .is_expired = true});
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -411,6 +428,21 @@ static const struct row {
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
+/* These begin with an empty store of a cluster that requires their release. */
+static const struct row token_rows[] = {
+    {build_create_expiring_token,
+     "26010000000000008088130000000000000100000000000000000000000000000000000000000000000000000000"
+     "00000000010000007400000000",
+     "0000000000000000000000", "26d5777b56100eb4c2848d93a6e0b083"},
+    {build_change_token,
+     "0dffffffffffffffff27000000000000000000000000000000000000000000000000000000000000000004010000"
+     "007400000000",
+     "0000000000000000000001", "05259e069b7886d0b69cc5a3c60a656d"},
+    {build_expire_token, "06010000000000008001", "0000000000000000000001",
+     "d9fc7f3959e309b3f70689d1c73a3d71"},
+};
+#define TOKEN_ROWS (sizeof(token_rows) / sizeof(*token_rows))
+
 /* ---- the test ---- */
 
 static const char *hex(const uint8_t *bytes, size_t length)
@@ -477,8 +509,8 @@ static void check_row(struct store *store, const struct row *row)
     const char *hash = hex(status.state_hash, sizeof(status.state_hash));
     ck_assert_msg(!strcmp(bytes, row->bytes) && !strcmp(returned, row->result) &&
                       !strcmp(hash, row->state_hash),
-                  "row %u is\n\"%s\",\n\"%s\",\n\"%s\"", (unsigned)(row - rows), bytes, returned,
-                  hash);
+                  "entry %u is\n\"%s\",\n\"%s\",\n\"%s\"", (unsigned)store_applied_index(store),
+                  bytes, returned, hash);
     buffer_free(&command);
 }
 
@@ -488,6 +520,20 @@ START_TEST(test_commands_of_earlier_releases_do_the_same)
     struct store *store = open_store();
     for (unsigned i = 0; i < ROWS; i++) {
         check_row(store, &rows[i]);
+        check_state(store);
+    }
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_commands_for_tokens_do_the_same)
+{
+    enter_folder();
+    struct store *store = open_store();
+    store_assume_version(store, COMMAND_CHANGE_TOKEN_SINCE);
+    for (unsigned i = 0; i < TOKEN_ROWS; i++) {
+        check_row(store, &token_rows[i]);
         check_state(store);
     }
     store_close(store);
@@ -517,9 +563,12 @@ START_TEST(test_commands_all_have_a_row)
         snprintf(begin, sizeof(begin), "%02x", operation);
         for (unsigned i = 0; i < ROWS; i++)
             found = found || has_operation(&rows[i], begin);
+        for (unsigned i = 0; i < TOKEN_ROWS; i++)
+            found = found || has_operation(&token_rows[i], begin);
         ck_assert_msg(found || !is_command[operation], "no row for command %u", operation);
     }
 }
 END_TEST
 
-UNIT_MAIN("commands", test_commands_of_earlier_releases_do_the_same, test_commands_all_have_a_row)
+UNIT_MAIN("commands", test_commands_of_earlier_releases_do_the_same,
+          test_commands_for_tokens_do_the_same, test_commands_all_have_a_row)

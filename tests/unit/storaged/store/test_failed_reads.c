@@ -202,6 +202,10 @@ static void collect_commands(uint64_t token)
     COLLECT(encode_once, RECORDS);
     COLLECT(forget_encode, &(struct forget){UINT32_MAX});
     COLLECT(encode_token, RECORDS);
+    COLLECT(token_create_expiring_encode,
+            &(struct expiring_token){TOKEN_LEASE_MIN + 1, LIMIT_TTL_MS_MAX, {.id = "new"}});
+    COLLECT(token_change_encode, &(struct token){.id = "expiring"});
+    COLLECT(lease_revoke_encode, &(struct lease_revoke){TOKEN_LEASE_MIN, .is_expired = true});
     COLLECT(token_delete_encode, &(struct token){.id = "a"});
     COLLECT(encode_auth, AUTH_DELETE_ROLE, (struct bytes){name_of(1), NAME_BYTES});
 #define COMMAND(name, ...) ck_assert_msg(is_collected[COMMAND_##name], "no command is " #name);
@@ -220,6 +224,8 @@ static void secure_store(void)
         (void)PREPARE(TOKEN_ADMIN, encode_auth, AUTH_GRANT_ROLE, name);
     }
     (void)PREPARE(TOKEN_ADMIN, encode_auth, AUTH_ENABLE, USER_ROOT);
+    (void)PREPARE(TOKEN_ADMIN, token_create_expiring_encode,
+                  &(struct expiring_token){TOKEN_LEASE_MIN, LIMIT_TTL_MS_MAX, {.id = "expiring"}});
     for (unsigned i = 0; i < RECORDS; i++) {
         (void)PREPARE(TOKEN_ADMIN, encode_token, i);
         limited_token = store_applied_index(store);

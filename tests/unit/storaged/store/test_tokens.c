@@ -2,6 +2,7 @@
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/commands/envelope.h"
+#include "proto/commands/eval.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/once.h"
 #include "proto/commands/token.h"
@@ -11,6 +12,7 @@
 #include "storaged/store/private.h"
 #include "storaged/store/shown_hash.h"
 #include "storaged/store/system.h"
+#include "storaged/store/token_leases.h"
 #include "storaged/store/tokens.h"
 
 #include <errno.h>
@@ -390,9 +392,236 @@ START_TEST(test_tokens_invalid_record_is_reported_as_damage)
 }
 END_TEST
 
-UNIT_MAIN("tokens", test_tokens_invalid_record_is_reported_as_damage,
-          test_tokens_are_checkpointed_at_once, test_tokens_deleted_ones_change_nothing,
-          test_tokens_survive_a_restart, test_tokens_protect_leases,
-          test_tokens_protect_each_key_of_a_lease, test_tokens_are_not_needed_by_the_cluster,
-          test_tokens_are_sent_when_they_change, test_tokens_give_the_released_state_hash,
+/* ---- changes and expiry ---- */
+
+static constexpr uint64_t ITS_LEASE = TOKEN_LEASE_MIN + 7;
+
+static struct store *open_current_store(void)
+{
+    enter_folder();
+    struct store *store = open_store();
+    store_assume_version(store, COMMAND_CHANGE_TOKEN_SINCE);
+    return store;
+}
+
+/* Each letter of `rights` is one permission: 'r' and 'w' for the prefix "k", 'W' for all keys, 'c' for
+ * the cluster and 't' for tokens. */
+static uint16_t change(struct store *store, const char *id, const char *rights)
+{
+    struct token token = {.rights = (strchr(rights, 'c') ? TOKEN_CLUSTER : 0) |
+                                    (strchr(rights, 't') ? TOKEN_TOKENS : 0)};
+    struct buffer bytes = {};
+    for (const char *each = rights; *each; each++)
+        if (strchr("rwW", *each))
+            token.prefixes[token.prefixes_count++] = (struct token_prefix){
+                *each == 'r' ? TOKEN_READ : TOKEN_WRITE, (const uint8_t *)"k", *each != 'W'};
+    (void)snprintf(token.id, sizeof(token.id), "%s", id);
+    token_change_encode(&bytes, &token);
+    return apply_with(store, TOKEN_ADMIN, &bytes).status;
+}
+
+static uint64_t create_expiring(struct store *store, const char *id, uint64_t lease)
+{
+    struct expiring_token command = {
+        lease, 60000, {.hash = {[31] = 1}, .prefixes_count = 1, .prefixes = {{TOKEN_WRITE}}}};
+    struct buffer bytes = {};
+    (void)snprintf(command.token.id, sizeof(command.token.id), "%s", id);
+    token_create_expiring_encode(&bytes, &command);
+    return apply_with(store, TOKEN_ADMIN, &bytes).status ? 0 : store_applied_index(store);
+}
+
+static void encode_txn_with(struct buffer *into, uint8_t kind)
+{
+    bool has_value = kind == TXN_DELETE_RANGE || kind == TXN_INCREMENT;
+    struct txn_operation operation = {kind, (const uint8_t *)"k1",
+                                      (const uint8_t *)(kind == TXN_INCREMENT ? "10" : "l0"), 2,
+                                      has_value ? 2 : 0};
+    txn_encode(
+        into, &(struct txn_lists){.elses = &operation, .elses_count = 1, .result_bytes_max = 1000});
+}
+
+static void encode_eval_with(struct buffer *into, uint8_t kind, uint8_t flags)
+{
+    eval_put_head(into, &(struct eval_head){}, 2);
+    eval_put_item(into, &(struct eval_item){EVAL_BEGIN});
+    eval_put_item(into, &(struct eval_item){kind, flags, eval_then(0), .key = (const uint8_t *)"k",
+                                            .key_bytes = 1});
+}
+
+/* Encodes one of the commands, and returns the permissions that it needs. nullptr: there are no more. */
+static const char *encode_needing(struct buffer *into, unsigned number)
+{
+    static const uint8_t key[] = "k";
+    switch (number) {
+    case 0:
+        once_encode(into, &(struct once){.key = key, .key_bytes = 1});
+        command_encode(into, &(struct command){COMMAND_DELETE, .key = key, .key_bytes = 1});
+        return "w";
+    case 1:
+        lock_command_encode(into, &(struct lock_command){COMMAND_ACQUIRE_LOCK, .ttl_ms = 5000,
+                                                         .name = key, .name_bytes = 1});
+        return "w";
+    case 2:
+        encode_txn_with(into, TXN_GET);
+        return "r";
+    case 3:
+        encode_txn_with(into, TXN_INCREMENT);
+        return "rw";
+    case 4:
+        encode_txn_with(into, TXN_DELETE_RANGE);
+        return "W";
+    case 5:
+        encode_eval_with(into, EVAL_COMPARE, 0);
+        return "r";
+    case 6:
+        encode_eval_with(into, EVAL_PUT, EVAL_PREVIOUS);
+        return "rw";
+    case 7:
+        encode_eval_with(into, EVAL_DELETE, EVAL_HAS_END);
+        return "W";
+    case 8:
+        lease_grant_encode(into, &(struct lease_grant){5000});
+        return "w";
+    case 9:
+        lease_revoke_encode(into, &(struct lease_revoke){});
+        return "c";
+    case 10:
+        erase_history_encode(into, &(struct erase_history){ERASE_HISTORY_ALL});
+        return "Wc";
+    case 11:
+        token_delete_encode(into, &(struct token){.id = "absent"});
+        return "t";
+    default:
+        return nullptr;
+    }
+}
+
+static bool is_forbidden(struct store *store, uint64_t token, unsigned number)
+{
+    struct buffer bytes = {};
+    (void)encode_needing(&bytes, number);
+    return apply_with(store, token, &bytes).status == PROTO_STATUS_FORBIDDEN;
+}
+
+/* A front end that lags sends what the token was allowed before. */
+START_TEST(test_tokens_changed_ones_are_checked_when_applied)
+{
+    struct store *store = open_current_store();
+    uint64_t token = create(store, 0, "app", "");
+    struct buffer unused = {};
+    const char *needed = nullptr;
+    for (unsigned number = 0; (needed = encode_needing(&unused, number)); number++) {
+        ck_assert_uint_eq(change(store, "app", needed), PROTO_STATUS_OK);
+        ck_assert_msg(!is_forbidden(store, token, number), "command %u is refused", number);
+        for (const char *lost = needed; *lost; lost++) {
+            char rights[] = "rwWct";
+            *strchr(rights, *lost) = '-';
+            rights[2] = *lost == 'w' ? '-' : rights[2];
+            ck_assert_uint_eq(change(store, "app", rights), PROTO_STATUS_OK);
+            ck_assert_msg(is_forbidden(store, token, number), "%u needs no %c", number, *lost);
+        }
+    }
+    buffer_free(&unused);
+    check_state(store);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_tokens_leases_are_out_of_reach)
+{
+    struct store *store = open_current_store();
+    struct buffer bytes = {};
+    uint64_t token = create_expiring(store, "ci", ITS_LEASE);
+    const uint64_t clients[] = {token, TOKEN_ADMIN};
+    ck_assert_uint_eq(create_expiring(store, "same-lease", ITS_LEASE), 0);
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert_uint_eq(revoke_lease(store, clients[i], ITS_LEASE, false), PROTO_STATUS_NO_LEASE);
+        ck_assert_uint_eq(put_by(store, clients[i], "a", ITS_LEASE, 0), PROTO_STATUS_NO_LEASE);
+        ck_assert_int_eq(leases_check_renewal(store, clients[i], ITS_LEASE, &(uint64_t){}),
+                         STORE_NOT_FOUND);
+    }
+    lease_grant_as_encode(&bytes, &(struct lease_grant_as){1000, ITS_LEASE});
+    ck_assert_uint_eq(apply_with(store, token, &bytes).status, PROTO_STATUS_CONDITION_FAILED);
+    ck_assert_uint_eq(put_by(store, token, "a", 0, 0), PROTO_STATUS_OK);
+    ck_assert_uint_eq(revoke_lease(store, 0, ITS_LEASE, true), PROTO_STATUS_OK);
+    ck_assert_uint_eq(put_by(store, token, "a", 0, 0), PROTO_STATUS_NO_TOKEN);
+    ck_assert_uint_eq(put_by(store, 0, "a", 0, 0), PROTO_STATUS_NO_TOKEN);
+    check_state(store);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_tokens_keep_their_deadline_and_take_it_along)
+{
+    struct store *store = open_current_store();
+    struct buffer bytes = {};
+    struct lease_info lease;
+    uint8_t deadline[LEASE_DEADLINE_BYTES];
+    (void)create_expiring(store, "ci", ITS_LEASE);
+    wire_store_u64(deadline, ITS_LEASE);
+    wire_store_u64(deadline + 8, 4321);
+    save_deadlines_encode(&bytes, &(struct save_deadlines){5, 1, deadline, sizeof(deadline)});
+    ck_assert_uint_eq(apply_with(store, 0, &bytes).status, PROTO_STATUS_OK);
+    ck_assert_uint_eq(change(store, "ci", "r"), PROTO_STATUS_OK);
+    ck_assert_int_eq(token_leases_find_any(store, 1, &lease), 0);
+    ck_assert(lease.id == ITS_LEASE && lease.ttl_ms == 60000 && lease.deadline_ms == 4321);
+    ck_assert_uint_eq(delete(store, TOKEN_ADMIN, "ci"), PROTO_STATUS_OK);
+    ck_assert_int_eq(token_leases_find_any(store, 1, &lease), STORE_NOT_FOUND);
+    ck_assert_uint_eq(revoke_lease(store, 0, ITS_LEASE, true), PROTO_STATUS_NO_LEASE);
+    ck_assert(!tokens_are_required(store));
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* A salvage may lose either record of a token that expires, and adds its own token. */
+START_TEST(test_tokens_without_a_secret_cannot_be_changed)
+{
+    struct store *store = open_current_store();
+    struct buffer encoded = {};
+    struct system_key salvage = system_key_of('P', &(uint64_t){TOKEN_SALVAGE}, nullptr);
+    token_encode(&encoded, &(struct token){.id = TOKEN_SALVAGE_ID});
+    ck_assert_int_eq(system_put(store, system_bytes(&salvage), 1, buffer_bytes(&encoded)), 0);
+    ck_assert_uint_eq(change(store, TOKEN_SALVAGE_ID, "W"), PROTO_STATUS_NOT_FOUND);
+    (void)create_expiring(store, "stub", ITS_LEASE);
+    ck_assert_int_eq(token_leases_remove(store, ITS_LEASE), 0);
+    ck_assert_uint_eq(change(store, "stub", "W"), PROTO_STATUS_NOT_FOUND);
+    uint64_t number = create_expiring(store, "orphan", ITS_LEASE + 1);
+    struct system_key orphan = system_key_of('P', &number, nullptr);
+    ck_assert_int_eq(system_remove(store, system_bytes(&orphan)), 0);
+    ck_assert_uint_eq(revoke_lease(store, 0, ITS_LEASE + 1, true), PROTO_STATUS_OK);
+    ck_assert(!system_has(store, 'X'));
+    buffer_free(&encoded);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* It would let a watch continue after a change, so it must not know such a token. */
+START_TEST(test_tokens_newer_ones_are_hidden_from_the_previous_release)
+{
+    uint64_t version = 0;
+    char id[65];
+    caller_open(&caller);
+    store_assume_version(caller_store(&caller), COMMAND_CHANGE_TOKEN_SINCE);
+    (void)create(caller_store(&caller), 0, "changed", "");
+    ck_assert_uint_eq(change(caller_store(&caller), "changed", "r"), PROTO_STATUS_OK);
+    (void)create_expiring(caller_store(&caller), "expiring", ITS_LEASE);
+    ck_assert_uint_eq(ask_tokens(0, &version, id), 1);
+    ck_assert_str_eq(id, "etcd users"); /* the placeholder */
+    caller_close(&caller);
+}
+END_TEST
+
+UNIT_MAIN("tokens", test_tokens_changed_ones_are_checked_when_applied,
+          test_tokens_leases_are_out_of_reach, test_tokens_keep_their_deadline_and_take_it_along,
+          test_tokens_without_a_secret_cannot_be_changed,
+          test_tokens_newer_ones_are_hidden_from_the_previous_release,
+          test_tokens_invalid_record_is_reported_as_damage, test_tokens_are_checkpointed_at_once,
+          test_tokens_deleted_ones_change_nothing, test_tokens_survive_a_restart,
+          test_tokens_protect_leases, test_tokens_protect_each_key_of_a_lease,
+          test_tokens_are_not_needed_by_the_cluster, test_tokens_are_sent_when_they_change,
+          test_tokens_give_the_released_state_hash,
           test_tokens_give_the_state_hash_a_key_after_an_upgrade)
