@@ -102,9 +102,10 @@ static const struct command table[] = {
      "elect a leader among several machines, and run a program only on that machine",
      "--ttl --client", 2, REPL_WORDS_MAX, command_elect, false, true},
     {"token", "ACTION [ID]",
-     "manage access tokens; the actions are \"create ID\", \"list\" and \"delete ID\"",
-     "--read --write --cluster --tokens --all --yes --json", 1, 2, command_token, false, true,
-     "create list delete", .subject = "administration"},
+     "manage access tokens; the actions are \"create ID\", \"change ID\", \"list\" and \"delete "
+     "ID\"",
+     "--read --write --cluster --tokens --all --ttl --yes --json", 1, 2, command_token, false, true,
+     "create change list delete", .subject = "administration"},
     {"backup", "FILE", "save a snapshot of the cluster to FILE, or to standard output if FILE is -",
      "--stale --json", 1, 1, command_backup, false},
     {"scrub", "",

@@ -93,6 +93,7 @@ EFFECTS = {
     "token create t{first} --read r/": JSON | {"--write w/": r'"write":\["w/', "--cluster": '"cluster":true',
                                                "--tokens": '"tokens":true', "--all": r'"write":\[""',
                                                "--read s/": '"s/"'},
+    "token create e{first} --read r/": {"--ttl 1h": '"ttl":"1h"'},
     "token delete salvage @old": {"--yes": "force=true"},
     "backup saved": JSON,
     "backup saved @old": {"--stale": "GET /backup"},
@@ -235,7 +236,7 @@ class Options(unittest.TestCase):
 
     def test_defaults_of_a_session(self):
         for option, line, status in (("--dry-run", "delete a", 2), ("--dry-run", "put a b", 2),
-                                     ("--lease=1", "delete a --prefix", 2), ("--ttl=1h", "token create t --all", 2),
+                                     ("--lease=1", "delete a --prefix", 2), ("--lease=1", "token create t --all", 2),
                                      ("--ttl=1h", "copy a b", 2), ("--at=1", "backup saved", 2),
                                      ("--ttl=1h", "token list", 0), ("--lease=1", "delete a", 0),
                                      ("--json", "help", 0), ("--dry-run", "pull a out", 2),

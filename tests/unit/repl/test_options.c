@@ -55,7 +55,7 @@ static const struct {
     {"watch a --at 0", "begins at a revision", NULL},
     {"log a --at 7", "use \"get KEY --at MOMENT\"", NULL},
     {"export --limit 7", "use \"scan PREFIX --json\"", NULL},
-    {"token create t --all --ttl 1h", "a token is valid until", NULL},
+    {"token change t --all --ttl 1h", "it is for token create", NULL},
     {"elect a --wait 1s -- true", "use \"lock", NULL},
     {"push a b --at 3", "--at is not possible", NULL},
     {"put a b --dry-run", "nothing was changed: it is for delete, copy, move, import, ", NULL},
