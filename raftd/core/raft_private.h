@@ -41,8 +41,8 @@ raft_handler raft_on_tick, raft_on_member_gone;
 
 /* votes.c */
 void pre_campaign(struct raft *raft, struct raft_update *update);
-/* Returns whether the election may time out. */
-bool candidate_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update);
+/* Repeats the requests for votes, and postpones the timeout until a majority has answered. */
+void candidate_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update);
 bool raft_hears_leader(const struct raft *raft);
 bool raft_may_campaign(const struct raft *raft);
 raft_handler raft_on_prevote, raft_on_vote, raft_on_vote_reply, raft_on_timeout_now;

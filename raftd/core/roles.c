@@ -167,8 +167,8 @@ void raft_on_tick(struct raft *raft, const struct raft_event *event, struct raft
         return;
     }
     raft->silence_ms += event->elapsed_ms;
-    if (raft->role == RAFT_CANDIDATE && !candidate_tick(raft, event->elapsed_ms, update))
-        return;
+    if (raft->role == RAFT_CANDIDATE)
+        candidate_tick(raft, event->elapsed_ms, update);
     bool is_due = raft->silence_ms >= raft->election_timeout_ms ||
                   (raft_is_only_voter(raft) && !raft->leader);
     if (is_due && raft->role == RAFT_PAUSED_LEADER)

@@ -90,12 +90,13 @@ static bool has_answered(const struct raft *raft, uint32_t position)
     return raft->progress[position].vote != VOTE_NONE;
 }
 
-bool candidate_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update)
+void candidate_tick(struct raft *raft, uint64_t elapsed_ms, struct raft_update *update)
 {
     raft->heartbeat_ms += elapsed_ms;
     if (raft->heartbeat_ms >= raft->timing.heartbeat_ms)
         ask_for_votes(raft, RAFT_VOTE, raft->hard_state.term, update);
-    return members_have_quorum(raft, has_answered);
+    if (!members_have_quorum(raft, has_answered))
+        raft->election_timeout_ms += elapsed_ms;
 }
 
 void raft_note_saved(struct raft *raft, uint64_t elapsed_ms)

@@ -69,7 +69,7 @@ REVERTED = [
     ]),
     # ---- release 0.7 ----
     ("elections time out while votes are saved", "c8ea9a5c", "slow nodes", [
-        ("raftd/core/roles.c", "!candidate_tick(raft, event->elapsed_ms, update))", "false)"),
+        ("raftd/core/roles.c", "candidate_tick(raft, event->elapsed_ms, update);", "(void)0;"),
         ("raftd/core/votes.c", "raft->hard_state.vote ? 2 * elapsed_ms : 0;", "0;"),
     ]),
     ("a node whose disk has long hung accepts a watch", "18ceb8e3", "drill.* expects 503|stalls", [

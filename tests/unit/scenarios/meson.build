@@ -32,6 +32,7 @@ foreach name : [
   'restored_copy',
   'slow_follower',
   'slow_leader',
+  'slow_split_vote',
   'slow_votes',
   'snapshots',
   'split_vote',
