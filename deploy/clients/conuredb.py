@@ -14,6 +14,7 @@ import asyncio
 import base64
 import collections
 import contextlib
+import contextvars
 import functools
 import inspect
 import json
@@ -40,7 +41,8 @@ import requests
 import urllib3  # a dependency of requests
 
 __all__ = ["AsyncCache", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncWatch", "Cache", "Client", "Conflict", "Entry",
-           "Error", "Lease", "Lock", "LockLost", "Page", "TxnResult", "Unavailable", "Watch", "to_bytes"]
+           "Error", "Expiry", "Lease", "Lock", "LockLost", "Page", "Token", "TxnResult", "Unavailable", "Watch",
+           "to_bytes"]
 
 Changes = dict[str, str | None]  # None: the key was deleted
 _Job = Callable[..., Coroutine[Any, Any, object]]
@@ -57,7 +59,8 @@ _PROBE_S = 0.2  # between the attempts of a lane in which all nodes have failed
 _WIDTH_MIN, _WIDTH_STEP = 16, 4  # attempts in flight after failures, and how many more after each round of successes
 _BURST_S, _STALL_S = 60, 3  # how long a queue may exceed its limit, and how long without any success
 _FORK_S = 0.1  # in which a forked process finds out whether multiprocessing has started it
-_DEDUPLICATED = re.compile(r"/(kv|txn|leases|locks)\b")  # the routes that honour an idempotency key
+# These requests honour an idempotency key, or do the same again.
+_REPEATABLE = re.compile(r"GET |HEAD |\w+ /(kv|txn|leases|locks|ttl)\b|(PUT|DELETE) /tokens/")
 _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
 _BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
@@ -65,6 +68,7 @@ _LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1])(:\d+)?(/|$)", re.ASCII
 _CLOSED = "the client is closed"
 _MAIN_THREAD = threading.main_thread().ident
 _UNSET: Any = object()
+_is_updating = contextvars.ContextVar("conuredb", default=False)  # whether this thread or task is in `update`
 _log = logging.getLogger("conuredb")
 
 
@@ -77,7 +81,7 @@ class Error(RuntimeError):
 
 
 class Conflict(Error):
-    """A condition does not hold, or another client has the lock. Nothing was changed."""
+    """A condition does not hold, another client has the lock, or the key is unsuitable. Nothing was changed."""
 
 
 class Unavailable(Error):
@@ -103,7 +107,24 @@ class Page(list[Entry]):
 class TxnResult(NamedTuple):
     succeeded: bool
     revision: int
-    entries: list[Entry | None]  # one for each get of the branch that was taken
+    entries: list[Entry | None]  # one for each get and increment of the branch that was taken
+
+
+class Expiry(NamedTuple):
+    revision: int
+    ttl: float | None  # None: the key is permanent
+    remaining: float | None
+    lease: int | None  # None: the TTL is the key's own
+
+
+class Token(NamedTuple):
+    id: str
+    read: list[str]
+    write: list[str]
+    cluster: bool
+    tokens: bool
+    ttl: float | None  # None: it does not expire
+    remaining: float | None
 
 
 # ---- encodings ----
@@ -131,6 +152,25 @@ def _encoded(fields: Mapping[str, Any]) -> dict[str, Any]:
         else:
             encoded[name] = _encoded(value) if isinstance(value, Mapping) else value
     return encoded
+
+
+def _entries(steps: Sequence[Mapping[str, Any]], results: list[dict[str, Any]]) -> Iterator[Entry | None]:
+    """The result of an increment lacks the key, so that comes from the encoded step."""
+    for step, result in zip(steps, results):
+        if "get" in result:
+            yield _entry(result["get"]) if result["get"]["exists"] else None
+        elif "increment" in result:
+            yield _entry(step["increment"] | result["increment"])
+
+
+def _permissions(read: Sequence[str], write: Sequence[str], cluster: bool, tokens: bool) -> dict[str, Any]:
+    if isinstance(read, (str, bytes)) or isinstance(write, (str, bytes)):
+        raise TypeError("read and write must be lists of prefixes")
+    return {"read": list(read), "write": list(write), "cluster": cluster, "tokens": tokens}
+
+
+def _segment(name: str | bytes) -> str:
+    return urllib.parse.quote(to_bytes(name), safe="").replace(".", "%2E")
 
 
 def _duration(seconds: float | None) -> str | None:
@@ -328,7 +368,7 @@ class _Threads:
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    def spawn(self, job: _Job, *arguments: Any) -> None:
+    def spawn(self, job: _Job, *arguments: Any, grace: float = 0) -> None:
         """A program can join only a Thread. But under gevent, its start would run all greenlets during a fork."""
         if isinstance(_thread.start_new_thread, types.BuiltinFunctionType):
             threading.Thread(target=lambda: _run(job(*arguments)), name="conuredb", daemon=True).start()
@@ -395,7 +435,8 @@ class _Link:
         try:
             await asyncio.wait([task], timeout=timeout)  # before Python 3.12, wait_for can lose a cancellation
         finally:
-            error = TimeoutError("timed out") if task.cancel() else task.exception()
+            # The end of asyncio.run cancels the task too, but a release must go on.
+            error = TimeoutError("timed out") if task.cancel() or task.cancelled() else task.exception()
         if error:
             kind = requests.exceptions.SSLError if isinstance(error, ssl.SSLError) else _NotConnected
             raise kind(f"cannot connect: {error!r}") from error
@@ -548,6 +589,17 @@ class _PerLoop(Generic[_T]):
         return value
 
 
+class _Task(asyncio.Task[object]):
+    """At its end, asyncio.run cancels all tasks, and waits for them. This one continues for `grace` seconds."""
+    grace = 0.0
+
+    def cancel(self, msg: Any = None) -> bool:
+        if not self.grace:
+            return super().cancel(msg)
+        self.get_loop().call_later(self.grace, super().cancel, msg)
+        return not self.done()
+
+
 class _Tasks:
     Latch, Pool = _AsyncLatch, _Links
     _running: set[asyncio.Task[object]] = set()  # an event loop has only weak references
@@ -558,8 +610,9 @@ class _Tasks:
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    def spawn(self, job: _Job, *arguments: Any) -> None:
-        self._running.add(task := asyncio.get_running_loop().create_task(job(*arguments), name="conuredb"))
+    def spawn(self, job: _Job, *arguments: Any, grace: float = 0) -> None:
+        self._running.add(task := _Task(job(*arguments), name="conuredb"))
+        task.grace = grace
         task.add_done_callback(self._running.discard)
 
     async def result(self, value: Any) -> Any:
@@ -569,7 +622,7 @@ class _Tasks:
         return await anext(watch, None)
 
     def body(self, response: requests.Response) -> _Link:
-        link: _Link = response.raw
+        link: _Link = vars(response)["raw"]
         return link
 
 
@@ -699,7 +752,7 @@ def _lane_of(method: str, path: str, params: Any, body: Any) -> str:
 
     if path.startswith("/watch"):
         return "watches"
-    if method in ("GET", "HEAD"):
+    if method in ("GET", "HEAD") or path.startswith("/ttl"):  # like a read, a key's renewal needs no disk space
         return "local" if path == "/whoami" or has("stale") else "reads"  # local: it needs no quorum
     if path.startswith("/locks/") and has("wait"):
         return "waits"
@@ -707,9 +760,41 @@ def _lane_of(method: str, path: str, params: Any, body: Any) -> str:
         return "releases" if method == "DELETE" else "leases"
     if method == "DELETE":
         return "prefixes" if has("prefix") else "deletes"
-    if path != "/txn" or not body or "'put':" in (steps := str(body)):
+    if path != "/txn" or not body or re.search("'(put|increment)':", steps := str(body)):
         return "writes"
     return "deletes" if "'delete':" in steps else "reads"
+
+
+class _Queues:
+    """Lets the updates of each key run one at a time. That only saves conflicts, so a caller may always go ahead.
+    It takes no lock, which a signal handler or a forked process could find taken: a race costs at most a conflict."""
+
+    def __init__(self, runtime: _Runtime) -> None:
+        self._runtime = runtime
+        self._queues: dict[bytes, collections.deque[_AnyLatch]] = {}
+
+    async def in_turn(self, key: bytes, work: Callable[[], Awaitable[_T]], until: float, patience: float) -> _T:
+        """The caller goes ahead at `until`, or if the queue has not moved for `patience` seconds: the first caller
+        may be waiting for it, or for a cluster that has failed."""
+        if _is_updating.get():  # a nested call would wait for itself, or take two turns in any order
+            return await work()
+        waiters, waiter, first = collections.deque[_AnyLatch](), self._runtime.Latch(), None
+        try:
+            _is_updating.set(True)
+            (waiters := self._queues.setdefault(key, waiters)).append(waiter)
+            while (head := waiters[0]) not in (waiter, first) and (left := until - time.monotonic()) > 0:
+                first = head
+                await waiter.wait(min(patience, left))
+            return await work()
+        finally:
+            _is_updating.set(False)
+            with contextlib.suppress(ValueError):  # a signal has come first
+                waiters.remove(waiter)
+            try:
+                waiters[0].set()
+            except IndexError:
+                if self._queues.get(key) is waiters:
+                    self._queues.pop(key, None)
 
 
 class _Connections:
@@ -721,6 +806,7 @@ class _Connections:
         self.lanes = {name: _Lane(runtime, servers, size, max_waiting) for name, size in sizes.items()}
         self.leases: dict[int, _Renewed] = {}
         self.cleanups: set[_AnyLatch] = set()  # of cancelled tasks
+        self.updates = _Queues(runtime)
         self.pool = runtime.Pool(4 * max_connections)
 
     def hang_up(self) -> None:
@@ -908,6 +994,37 @@ class _Client:
         if held := self._connections.get().leases.get(lease):
             held._has_reported_loss = is_reported
 
+    async def _expiry(self, method: str, key: str | bytes, deadline: float | None) -> Expiry | None:
+        """A wrong URL and a node of 0.10 also respond with 404, but they do so even without a key."""
+        limit = self._deadline(deadline)
+        response = await self._exchange(method, "/ttl", params={"key": to_bytes(key)}, deadline=limit.left())
+        if response.status_code == 404:
+            if (await self._exchange("GET", "/ttl", deadline=limit.left())).status_code != 404:
+                return None
+        fields = _checked(response).json()
+        return Expiry(fields["revision"], fields["ttl_s"], fields["remaining_s"], fields.get("lease"))
+
+    async def _compare_and_swap(self, key: str | bytes, change: Callable[[str | None], object], ttl: float | None,
+                                limit: _Deadline, retry_until: float) -> str | None:
+        pause = 0.005
+        while True:
+            old = await self._read(key, limit.left())
+            value: str | None = await self._runtime.result(change(_text(old, "value") if old else None))
+            revision = old.get("revision", 0)
+            try:
+                if value is not None and ttl is None and "lease" in old:
+                    await self._put_with_same_expiry(key, value, old["lease"], revision, limit)
+                elif value is not None:
+                    await self._public("put", key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
+                elif old:
+                    await self._public("delete", key, if_revision=revision, **self._rest(limit))
+                return value
+            except Conflict:
+                pause = min(2 * pause, 0.5)
+                if time.monotonic() + pause > retry_until:
+                    raise
+            await self._runtime.sleep(random.uniform(0, pause))
+
     async def _put_with_same_expiry(self, key: str | bytes, value: str, lease: int, revision: int,
                                     limit: _Deadline) -> None:
         try:
@@ -970,8 +1087,8 @@ class _Client:
                 has_ended.set()
         cleanups, has_ended = self._connections.get().cleanups, self._runtime.Latch()
         cleanups.add(has_ended)
-        self._runtime.spawn(run)
-        await has_ended.wait(min(2 * self._timeout, limit.left()))  # the first node may be silent
+        self._runtime.spawn(run, grace=2 * self._timeout)  # the first node may be silent
+        await has_ended.wait(min(2 * self._timeout, limit.left()))
 
 
 class AsyncClient(_Client, contextlib.AbstractAsyncContextManager["AsyncClient"]):
@@ -1052,33 +1169,57 @@ class AsyncClient(_Client, contextlib.AbstractAsyncContextManager["AsyncClient"]
         only_reads = all("get" in step for step in (*body["then"], *body["else"]))
         headers = {"Idempotency-Key": None} if only_reads else {}  # such a result need not be remembered
         result = _checked(await self._exchange("POST", "/txn", headers=headers, json=body, deadline=deadline)).json()
-        entries = [_entry(get) if get["exists"] else None for step in result["results"] if (get := step.get("get"))]
-        return TxnResult(result["succeeded"], result["revision"], entries)
+        entries = _entries(body["then" if result["succeeded"] else "else"], result["results"])
+        return TxnResult(result["succeeded"], result["revision"], list(entries))
+
+    async def increment(self: _Client, key: str | bytes, by: int = 1, ttl: float | None = None, *,
+                        deadline: float | None = None) -> int:
+        """Adds `by` exactly once, and returns the new value. A missing key counts as 0, and is created with `ttl`."""
+        params = {"key": to_bytes(key), "increment": str(by), "ttl": _duration(ttl)}
+        return int(_checked(await self._exchange("POST", "/kv", params=params, deadline=deadline)).content)
+
+    async def ttl(self: _Client, key: str | bytes, *, deadline: float | None = None) -> Expiry | None:
+        """Returns None for a missing key."""
+        return await self._expiry("GET", key, deadline)
+
+    async def renew(self: _Client, key: str | bytes, *, deadline: float | None = None) -> Expiry | None:
+        """Restarts the key's own TTL, without a new revision. Returns None for a missing key."""
+        return await self._expiry("POST", key, deadline)
 
     async def update(self: _Client, key: str | bytes,
                      change: Callable[[str | None], str | None | Awaitable[str | None]], *, ttl: float | None = None,
                      deadline: float | None = None) -> str | None:
         """Stores change(value) exactly once, and returns it. `change` runs again after a conflict. None stands for a
-        missing key, in both directions. Without `ttl`, the key keeps its expiry."""
-        limit, pause = self._deadline(deadline), 0.005
+        missing key, in both directions. Without `ttl`, the key keeps its expiry. The callers of one key take turns."""
+        limit = self._deadline(deadline)
         retry_until = min(time.monotonic() + self._retry_for, limit.last_start)
-        while True:
-            old = await self._read(key, limit.left())
-            value: str | None = await self._runtime.result(change(_text(old, "value") if old else None))
-            revision = old.get("revision", 0)
-            try:
-                if value is not None and ttl is None and "lease" in old:
-                    await self._put_with_same_expiry(key, value, old["lease"], revision, limit)
-                elif value is not None:
-                    await self._public("put", key, value, ttl=ttl, if_revision=revision, **self._rest(limit))
-                elif old:
-                    await self._public("delete", key, if_revision=revision, **self._rest(limit))
-                return value
-            except Conflict:
-                pause = min(2 * pause, 0.5)
-                if time.monotonic() + pause > retry_until:
-                    raise
-            await self._runtime.sleep(random.uniform(0, pause))
+        work = functools.partial(self._compare_and_swap, key, change, ttl, limit, retry_until)
+        return await self._connections.get().updates.in_turn(to_bytes(key), work, retry_until, self._timeout)
+
+    # ---- tokens ----
+
+    async def create_token(self: _Client, id: str, *, read: Sequence[str] = (), write: Sequence[str] = (),
+                           cluster: bool = False, tokens: bool = False, ttl: float | None = None,
+                           deadline: float | None = None) -> str:
+        """Returns the secret, which the cluster never shows again."""
+        body: dict[str, Any] = {"id": id} | _permissions(read, write, cluster, tokens)
+        if ttl is not None:
+            body["ttl"] = _duration(ttl)
+        return str(_checked(await self._exchange("POST", "/tokens", json=body, deadline=deadline)).json()["token"])
+
+    async def change_token(self: _Client, id: str, *, read: Sequence[str] = (), write: Sequence[str] = (),
+                           cluster: bool = False, tokens: bool = False, deadline: float | None = None) -> None:
+        """Replaces all permissions. The token keeps its secret and its expiry."""
+        body = _permissions(read, write, cluster, tokens)
+        _checked(await self._exchange("PUT", "/tokens/" + _segment(id), json=body, deadline=deadline))
+
+    async def delete_token(self: _Client, id: str, *, deadline: float | None = None) -> None:
+        _checked(await self._exchange("DELETE", "/tokens/" + _segment(id), deadline=deadline))
+
+    async def tokens(self: _Client, *, deadline: float | None = None) -> list[Token]:
+        listed = _checked(await self._exchange("GET", "/tokens", deadline=deadline)).json()["tokens"]
+        return [Token(each["id"], each["read"], each["write"], each["cluster"], each["tokens"], each.get("ttl_s"),
+                      each.get("remaining_s")) for each in listed]
 
     # ---- watches, leases and locks ----
 
@@ -1150,6 +1291,13 @@ class Client(_Client, contextlib.AbstractContextManager["Client"]):
     delete_prefix = _blocking(AsyncClient.delete_prefix)
     scan = _blocking(AsyncClient.scan)
     txn = _blocking(AsyncClient.txn)
+    increment = _blocking(AsyncClient.increment)
+    ttl = _blocking(AsyncClient.ttl)
+    renew = _blocking(AsyncClient.renew)
+    create_token = _blocking(AsyncClient.create_token)
+    change_token = _blocking(AsyncClient.change_token)
+    delete_token = _blocking(AsyncClient.delete_token)
+    tokens = _blocking(AsyncClient.tokens)
     request = _blocking(AsyncClient.request)
 
     def __exit__(self, *_: object) -> None:
@@ -1168,7 +1316,8 @@ class Client(_Client, contextlib.AbstractContextManager["Client"]):
 
     def watch(self, prefix: str | bytes, *, deadline: float | None = None) -> "Watch | Any":
         """Yields all keys under the prefix, and then the changes of each revision. An outage only delays them. If the
-        history has lost some, it yields all keys again, and those that were deleted. `deadline` is for the first."""
+        history has lost some, or the cluster was replaced, it yields all keys again, and those that were deleted.
+        `deadline` is for the first."""
         return Watch(_Stream(self, prefix, deadline))
 
     def lease(self, ttl: float = 30, *, deadline: float | None = None) -> "Lease":
@@ -1215,7 +1364,7 @@ class _Call:
         if self._limit.left() <= 0:
             raise Unavailable("the deadline has passed")
         servers = len(self._client._servers)
-        may_repeat = self._method in ("GET", "HEAD") or _DEDUPLICATED.match(self._path)
+        may_repeat = _REPEATABLE.match(f"{self._method} {self._path}")
         retry_until = min(time.monotonic() + retry_for, self._limit.last_start)
         attempts = 0
         while True:
@@ -1897,7 +2046,7 @@ class _Acquisition:
     def __init__(self, client: _Client, name: str | bytes, ttl: float, wait: float, owner: str | None,
                  deadline: float | None) -> None:
         self._client, self._ttl = client, ttl
-        self._path = "/locks/" + urllib.parse.quote(to_bytes(name), safe="").replace(".", "%2E")
+        self._path = "/locks/" + _segment(name)
         self._owner = f"{socket.gethostname()} pid {os.getpid()}" if owner is None else owner
         self._limit = _Deadline(max(wait, 0) + client._default_deadline if deadline is None else deadline)
         wait_until = min(time.monotonic() + wait, math.inf if deadline is None else self._limit.last_start)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Each call of conuredb.py and conuredb.ts, with odd data, wrong settings and unreliable links.
 
-usage: calls.py BUILD python|typescript [CLASS[.TEST]]
+usage: calls.py BUILD python|asyncio|typescript [CLASS[.TEST]]
 """
 import contextlib
 import json
@@ -118,6 +118,17 @@ class Keys(Secure):
         self.assertIsNone(self.db.update(self.key, "keep", ttl=5))
         self.assertIsNone(self.db.get(self.key))
 
+    def test_updates_of_one_key_do_not_conflict(self):
+        """Each update then needs one read and one write."""
+        def respond(request):
+            if request.command == "PUT":
+                return 200, {"X-Conure-Revision": 1}
+            time.sleep(0.01)  # in which other callers would read
+            return 200, {}, b'{"count":0,"more":false,"revision":1}\n'
+        server = self.server(respond)
+        self.driver(server, timeout=PATIENCE_S).count("key", 10, 2)
+        self.assertEqual([method for method, _ in server.requests], ["GET", "PUT"] * 20)
+
     def test_update_keeps_or_replaces_a_ttl(self):
         self.node.shell("put", self.key, "1", "--ttl", "5000s")
         self.assertEqual(self.db.update(self.key, "increment"), "2")
@@ -147,6 +158,65 @@ class Keys(Secure):
         self.assertIsNone(self.db.get(self.key))
         with self.raises("LockLost"):
             self.db.put(self.key, "1", lease=lease)
+
+
+class Counters(Secure):
+    def test_increment(self):
+        db, key = self.db, self.key + "\udcff &"
+        self.assertEqual([db.increment(key), db.increment(key, by=41), db.increment(key, by=-50)], [1, 42, -8])
+        self.assertEqual(db.increment(key, by=2**63 - 1), 2**63 - 9)
+        with self.raises("Conflict", "409"):
+            db.increment(key, by=9)
+        with self.raises("Error|TypeError|RangeError"):
+            db.increment(key, by=0.5)
+        self.assertEqual(db.get(key)["value"], str(2**63 - 9))
+        db.put(key, "text")
+        with self.raises("Conflict", "409"):
+            db.increment(key)
+
+    def test_fixed_window(self):
+        self.assertEqual([self.db.increment(self.key, ttl=ttl) for ttl in (5000, 9000)], [1, 2])
+        self.assertEqual(self.db.ttl(self.key)["ttl"], 5000)
+        self.assertEqual(self.db.update(self.key, "increment"), "3")
+        self.assertLessEqual(self.db.ttl(self.key)["ttl"], 5000)
+
+    def test_in_a_transaction(self):
+        key, other = self.key, self.key + "\udcff"
+        steps = [{"increment": {"key": key, "by": 2**60}}, {"put": {"key": key + "/", "value": "text"}},
+                 {"get": {"key": other}}, {"increment": {"key": other, "ttl": 5000}}]
+        result = self.db.txn([{"key": key, "exists": True}], [{"get": {"key": key}}], steps)
+        first, second = ({"key": name, "value": str(value), "revision": result["revision"]}
+                         for name, value in ((key, 2**60), (other, 1)))
+        self.assertEqual((result["entries"], self.db.ttl(other)["ttl"]), ([first, None, second], 5000))
+        with self.raises("Conflict", "409"):
+            self.db.txn([], [{"increment": {"key": other}}, {"increment": {"key": key + "/"}}], [])
+        self.assertEqual(self.db.get(other), second)
+
+
+class Expiry(Secure):
+    def test_own_ttl(self):
+        db, key = self.db, self.key + "\udcff &"
+        self.assertEqual([db.ttl(key), db.renew(key)], [None, None])
+        revision = db.put(key, "ann", ttl=5000)
+        wait_for("it ages", lambda: db.ttl(key)["remaining"] < 4999.9)
+        renewed = db.renew(key)
+        self.assertGreater(renewed.pop("remaining"), 4999.9)
+        self.assertEqual(renewed, {"revision": revision, "ttl": 5000, "lease": None})
+        self.assertEqual(db.get(key)["revision"], revision)
+
+    def test_key_without_a_ttl_of_its_own(self):
+        for lease, ttl in (None, None), (self.db.lease(ttl=5000), 5000):
+            self.db.put(self.key, "", **{"lease": lease} if lease else {})
+            expiry = self.db.ttl(self.key)
+            self.assertEqual((expiry["ttl"], expiry["lease"]), (ttl, lease))
+            with self.raises("Conflict", "409"):
+                self.db.renew(self.key)
+
+    def test_unknown_path_is_no_missing_key(self):
+        db = self.client(self.node.url + "/v1")
+        for call in db.ttl, db.renew:
+            with self.raises("Error", "404"):
+                call(self.key)
 
 
 class ForeignData(Case):
@@ -197,6 +267,20 @@ class Watches(Secure):
                 "GET", f"/watch?prefix={self.key}&from={revision}&until=now") == 410)
         self.assertEqual(watcher.change(), {kept: "1", removed: None, added: "2"})
         self.assertEqual(cacher.change(), {kept: "1", added: "2"})
+
+    def test_rebuilt_cluster(self):
+        """The new cluster has passed the old one's revision when the watches resume."""
+        old, new = (self.enterContext(Node(BUILD, has_etcd=False)) for _ in "12")
+        for node, names in (old, ["app/host", "app/removed"]), (new, ["app/host", *"abcdefgh"]):
+            for name in names:
+                node.shell("put", name, node.url)
+        watcher, cacher = self.driver(old, new), self.driver(old, new)
+        watcher.watch("app/")
+        before = {"app/host": old.url, "app/removed": old.url}
+        self.assertEqual([watcher.change(), cacher.cache("app/"), cacher.change()], [before] * 3)
+        old.stop()
+        self.assertEqual(watcher.change(), {"app/host": new.url, "app/removed": None})
+        self.assertEqual(cacher.change(), {"app/host": new.url})
 
     def test_cache_with_a_deleted_token_says_so(self):
         db = self.client(token=self.node.shell("token", "create", "short", "--read", "app/"))
@@ -511,6 +595,13 @@ class Followers(Case):
                         ["succeeded"])
         db().delete("once", if_revision=self.driver(self.nodes[0]).get("once")["revision"])
         db().lock("once", wait=0)
+
+    def test_lost_response_repeats_no_increment(self):
+        def db():
+            return self.driver(self.losing_responses(), self.nodes[0])
+        self.assertEqual(db().increment("counted", ttl=5000), 1)
+        self.assertEqual(db().txn([], [{"increment": {"key": "counted"}}], [])["entries"][0]["value"], "2")
+        self.assertEqual(db().renew("counted")["ttl"], 5000)
 
     def test_refused_retry_leaves_the_outcome_unknown(self):
         refusing = self.server(lambda _: (401, {}))

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """conuredb.py and conuredb.ts on three nodes with TLS and tokens, whose leader is killed, frozen and partitioned.
 
-usage: failovers.py BUILD python|typescript [TEST]
+usage: failovers.py BUILD python|asyncio|typescript [TEST]
 
 Each client begins at the leader. During the fault, each must make progress, and at the end:
 
@@ -10,6 +10,8 @@ Each client begins at the leader. During the fault, each must make progress, and
 - a session that is visited still exists, and one that has ended does not;
 - a lock that is held throughout has kept its owner;
 - the owners of another lock never overlap, and their fencing tokens increase.
+
+A further case kills leaders while many atomic increments are in flight, and counts them.
 """
 import concurrent.futures
 import contextlib
@@ -30,6 +32,7 @@ from system.robustness.network import make_hosts
 
 HOSTS = make_hosts(3, use_loopback=False)
 STEPS = 50 if os.environ.get("CONURE_NIGHTLY") else 3  # of each client before, during and after the fault
+CRASHES, CALLERS = 20 if os.environ.get("CONURE_NIGHTLY") else 2, 16
 TTL_S = 300  # the machine may be slow
 
 
@@ -127,6 +130,37 @@ class Failover(unittest.TestCase):
             yield
             self.cluster.revive(index)
         self.scenario(killed)
+
+    def test_counter_stays_exact(self):
+        """Each caller begins its next increment at once, so each crash interrupts some that are already committed."""
+        def count(db):
+            db.many(CALLERS, "increment", key)
+            running = CALLERS
+            while running:
+                outcomes.append(db.change())
+                if has_ended.is_set():
+                    running -= 1
+                else:
+                    db.many(1, "increment", key)
+
+        def wait_for_progress():
+            wait_for("the counter grows", lambda goal=len(outcomes) + 4 * CALLERS: len(outcomes) > goal)
+
+        self.cluster.wait_until_healthy()
+        key, outcomes, has_ended = "app/exact", [], threading.Event()
+        with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as at_end:
+            at_end.callback(has_ended.set)
+            jobs = [pool.submit(count, self.client(index)) for index in range(3)]
+            for _ in range(CRASHES):
+                wait_for_progress()
+                self.cluster.kill(leader := self.cluster.leader())
+                wait_for_progress()
+                self.cluster.revive(leader)
+                self.cluster.wait_until_healthy()
+        for job in jobs:
+            job.result()
+        self.assertEqual([outcome for outcome in outcomes if outcome != "ok"], [])
+        self.assertEqual(self.client(0).get(key)["value"], str(len(outcomes)))
 
     def test_frozen(self):
         self.scenario(lambda index: frozen(*self.cluster.nodes[index].pids()))

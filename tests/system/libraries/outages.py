@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The limits of conuredb.py and conuredb.ts on time, connections and waiting calls, while nodes are silent or refuse.
 
-usage: outages.py BUILD python|typescript [CLASS[.TEST]]
+usage: outages.py BUILD python|asyncio|typescript [CLASS[.TEST]]
 """
 import collections
 import ctypes
@@ -34,7 +34,9 @@ class Deadlines(Secure):
         relay.stall()
         key = self.key
         calls = [("get", key), ("put", key, ""), ("delete", key), ("delete_prefix", key), ("scan", key),
-                 ("txn", [], [], []), ("update", key, "keep"), ("cache", key), ("lease",), ("lock", key)]
+                 ("txn", [], [], []), ("update", key, "keep"), ("cache", key), ("lease",), ("lock", key),
+                 ("increment", key), ("ttl", key), ("renew", key), ("create_token", "id"), ("change_token", "id"),
+                 ("delete_token", "id"), ("tokens",)]
         for of_client, of_call in ({}, {"deadline": 0.1}), ({"deadline": 0.1}, {}):
             db = self.client(relay, timeout=2 * PATIENCE_S, retry_for=300, **of_client)
             for name, *arguments in calls:
