@@ -36,7 +36,7 @@ select_group() {
     fuzzers) install clang-22 libclang-rt-22-dev llvm-22 ;;
     etcd) unpack etcd-server ;;
     system)
-        install git openssh-client btrfs-progs jq python3-requests python3-gevent mypy zsh
+        install git openssh-client btrfs-progs jq python3-requests python3-gevent python3-aiohttp mypy zsh
         install python3-yaml python3-dotenv python3-javaproperties
         unpack nginx nginx-common e2fsprogs xfsprogs $promtool ;;
     browser)

@@ -18,7 +18,8 @@ def login(user: str) -> str:
 
 
 def visit(session: str) -> str | None:
-    return db.update(f"sessions/{session}", lambda user: user, ttl=IDLE_S)
+    entry = db.get(f"sessions/{session}")
+    return entry.value if entry and db.renew(entry.key) else None
 
 
 def logout(session: str) -> None:

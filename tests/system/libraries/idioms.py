@@ -110,6 +110,50 @@ class Python(Secure):
             except KeyError:
                 pass""")
 
+    def test_updates_of_one_key_take_turns(self):
+        self.assertEqual(self.run_python("""
+            import contextlib
+            def add(old):
+                calls.append(old)
+                if len(calls) % 7 == 0:
+                    raise KeyError
+                return str(int(old or 0) + 1)
+            def work():
+                for _ in range(2):
+                    with contextlib.suppress(KeyError):
+                        client.update(key, add)
+            calls, client = [], conuredb.Client(timeout=100)
+            threads = [threading.Thread(target=work) for _ in range(14)]
+            for step in threading.Thread.start, threading.Thread.join:
+                list(map(step, threads))
+            print(len(calls), db.get(key).value, client._connections.get().updates._queues)"""), "28 24 {}\n")
+
+    def test_update_does_not_wait_for_a_caller_that_waits_for_it(self):
+        """Where the timeout is long, a wait for it would outlast the test."""
+        self.assertEqual(self.run_python("""
+            import signal
+            def in_thread(function):
+                (thread := threading.Thread(target=function)).start()
+                thread.join()
+            def in_handler(function):
+                signal.signal(signal.SIGUSR1, lambda *_: function())
+                signal.raise_signal(signal.SIGUSR1)
+            def in_child(function):
+                if not os.fork():
+                    in_thread(function)
+                    os._exit(0)
+                os.wait()
+            def change(old):
+                if old is None:
+                    run(lambda: client.update(key, lambda _: "inner", deadline=deadline))
+                return f"{old}+outer"
+            for run, timeout, deadline in ((lambda function: function(), 300, None), (in_handler, 300, None),
+                                           (in_child, 300, None), (in_thread, 0.5, None), (in_thread, 300, 2)):
+                client = conuredb.Client(timeout=timeout, retry_for=300)
+                db.delete(key)
+                print(client.update(key, change), client._connections.get().updates._queues, flush=True)"""),
+                         5 * "inner+outer {}\n")
+
     def test_request_to_the_next_server(self):
         relay = self.enterContext(Relay(self.node.url))
         self.assertEqual(self.run_python("""
@@ -238,12 +282,15 @@ threading.excepthook = lambda failure: print(failure.exc_value)
 threading.Thread(target=register).start()
 until(lambda: db.get("shop/servers/web1"))
 first = db.get("shop/servers/web1")
-db.request("DELETE", "/leases/" + db.request("GET", "/leases").text.split('"id":')[1].split(",")[0])
+db.request("DELETE", f"/leases/{db.ttl(first.key).lease}")
 until(lambda: db.get("shop/servers/web1") not in (None, first))
-print(asyncio.run(discount()))
-db.close()""", r"True\n\[Entry\(key='shop/stock', value='9'.*\]\nNone\nthe client is closed\n"),
+print(asyncio.run(announce()))
+db.close()""",
+                       r"True\n1 7\n6\n60\n"
+                       r"\[Entry\(key='shop/sold', .*\]\n\[Entry\(key='shop/visits', value='1'.*\]\n"
+                       r"\{'shop/leader': 'web1'\}\nthe client is closed\n"),
             "typescript": ("ts", "import {readFileSync} from 'node:fs';\n", "await rotating.put('shop/a', '');",
-                           "true\n")}[LANGUAGE]
+                           "true\n1 7\n6\n")}[LANGUAGE]
         excerpts = "".join(re.findall(rf"```{fence}\n(.*?)```", MANUAL, re.S)[1:])
         token = self.node.shell("token", "create", "shop", "--all")
         pathlib.Path(FOLDER.name, "shop.token").write_text(f"{token}\n")
