@@ -12,7 +12,11 @@ async function login(user: string): Promise<string> {
   return session;
 }
 
-const visit = (session: string) => db.update(`sessions/${session}`, (user) => user, {ttlMs: IDLE_MS});
+async function visit(session: string): Promise<string | undefined> {
+  const entry = await db.get(`sessions/${session}`);
+  return entry && await db.renew(entry.key) && entry.value;
+}
+
 const logout = (session: string) => db.delete(`sessions/${session}`);
 
 const [command, argument] = process.argv.slice(2);
