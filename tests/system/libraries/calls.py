@@ -219,6 +219,33 @@ class Expiry(Secure):
                 call(self.key)
 
 
+class Tokens(Secure):
+    def test_life_of_a_token(self):
+        def listed():
+            return {token.pop("id"): token for token in admin.tokens()}
+
+        admin = self.client(token=self.node.shell("token", "create", "admin", "--all"))
+        user = self.client(token=admin.create_token("job", read=["app/"], ttl=5000))
+        self.assertIsNone(user.get(self.key))
+        with self.raises("Error", "403"):
+            user.put(self.key, "1")
+        admin.change_token("job", write=["app/", "ü/"], cluster=True)
+        user.put(self.key, "1")
+        job = listed()["job"]
+        self.assertTrue(5000 - PATIENCE_S < job.pop("remaining") <= 5000)
+        self.assertEqual(job, {"read": [], "write": ["app/", "ü/"], "cluster": True, "tokens": False, "ttl": 5000})
+        self.assertEqual((listed()["app"]["ttl"], listed()["app"]["remaining"]), (None, None))
+        with self.raises("Conflict"):
+            admin.create_token("job", read=["app/"])
+        with self.raises("TypeError|Error"):
+            admin.change_token("job", read="app/")
+        admin.delete_token("job")
+        self.assertNotIn("job", listed())
+        for call in admin.delete_token, lambda name: admin.change_token(name, read=["app/"]):
+            with self.raises("Error", "404"):
+                call("job")
+
+
 class ForeignData(Case):
     def test_leases_of_etcd_clients(self):
         node = self.enterContext(Node(BUILD))

@@ -286,7 +286,7 @@ db.request("DELETE", f"/leases/{db.ttl(first.key).lease}")
 until(lambda: db.get("shop/servers/web1") not in (None, first))
 print(asyncio.run(announce()))
 db.close()""",
-                       r"True\n1 7\n6\n60\n"
+                       r"True\n1 7\n6\n60\n\[\['shop/orders/', 'shop/stock'\]\]\n"
                        r"\[Entry\(key='shop/sold', .*\]\n\[Entry\(key='shop/visits', value='1'.*\]\n"
                        r"\{'shop/leader': 'web1'\}\nthe client is closed\n"),
             "typescript": ("ts", "import {readFileSync} from 'node:fs';\n", "await rotating.put('shop/a', '');",
