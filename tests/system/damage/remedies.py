@@ -128,6 +128,17 @@ class Alone(unittest.TestCase):
         del expected["k/299"]
         self.assertEqual(values_in(node.shell("export")), expected)
 
+    def test_lost_counter_does_not_start_again(self):
+        node = self.node
+        node.put("k/100", "1234567890123")
+        rebuild_from_backup(node)
+        node.stop()
+        self.assertTrue(files.flip_text(files.store_of(node), b"1234567890123"))
+        node.start().ask("POST", "/kv/z?increment=3")
+        self.assertGreaterEqual(request(node.http, "POST /kv/k/100?increment=1")[0], 500)
+        result = salvage(node)
+        self.assertEqual((result.values.get("k/100"), result.values["z"]), (None, "3"))
+
     def test_large_value_of_the_last_commit_comes_from_the_log(self):
         node, large = self.node, {"large": "this text rots".ljust(9000)}
         rebuild_from_backup(node)
