@@ -10,7 +10,6 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/once.h"
-#include "storaged/store/token_leases.h"
 #include "storaged/store/tokens.h"
 
 #include <errno.h>
@@ -180,7 +179,7 @@ static void load_leases(void *context)
     int code = 0;
     for (unsigned i = 0; !code && i < LOAD_LEASES_MAX; i++) {
         code = expiry->loaded_id < UINT64_MAX
-                   ? token_leases_find_any(expiry->store, expiry->loaded_id + 1, &lease)
+                   ? leases_find_any(expiry->store, expiry->loaded_id + 1, &lease)
                    : STORE_NOT_FOUND;
         if (!code)
             code = lease_times_load(expiry->times, &lease);

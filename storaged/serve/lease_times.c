@@ -4,7 +4,6 @@
 #include "common/logger.h"
 #include "proto/commands/envelope.h"
 #include "storaged/serve/countdowns.h"
-#include "storaged/store/token_leases.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -218,7 +217,7 @@ static void repair(struct lease_times *times, unsigned leases_max)
 {
     struct lease_info lease;
     for (unsigned i = 0; i < leases_max && times->missing_id; i++) {
-        int code = token_leases_find_any(times->store, times->missing_id, &lease);
+        int code = leases_find_any(times->store, times->missing_id, &lease);
         if (code < 0) {
             times->repair_ms = now_ms(times) + LEASE_TIMES_RETRY_MS;
             return;
@@ -306,7 +305,7 @@ static uint32_t add_due(struct lease_times *times, struct countdown due, uint64_
 {
     struct lease_info lease = {0};
     struct buffer command = {0};
-    if (token_leases_find_any(times->store, due.id, &lease) < 0) {
+    if (leases_find_any(times->store, due.id, &lease) < 0) {
         /* It cannot be renewed either (invariant 23). */
         set(times, due.id, due.state, time_ms + LEASE_TIMES_RETRY_MS, due.used_ms);
         return 0;

@@ -83,3 +83,15 @@ int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms)
     lease.info.deadline_ms = 0;
     return lease_put(store, &lease);
 }
+
+int leases_find_any(struct store *store, uint64_t id, struct lease_info *ret_lease)
+{
+    struct token_lease of_token;
+    int code = leases_find(store, id, ret_lease);
+    if (code < 0 || (!code && (ret_lease->id == id || ret_lease->id < TOKEN_LEASE_MIN)))
+        return code;
+    int found = token_leases_find(store, id, &of_token);
+    if (!found && (code || of_token.info.id < ret_lease->id))
+        *ret_lease = of_token.info;
+    return found == STORE_NOT_FOUND ? code : found;
+}

@@ -22,6 +22,7 @@
 
 #include "proto/commands/lease.h"
 #include "storaged/store/context.h"
+#include "storaged/store/lease_info.h"
 #include "storaged/store/store.h"
 
 #define LEASE_ENDING_TTL_MS 1u
@@ -76,17 +77,6 @@ void leases_scout_detach(struct store *store, struct bytes start, struct bytes e
 void leases_begin_deletes(struct apply *apply);
 int leases_end_deletes(struct apply *apply);
 
-struct lease_info {
-    uint64_t id, ttl_ms;
-    uint32_t keys_count;
-    uint64_t deadline_ms; /* on the lease clock; 0: it is not saved */
-};
-
-/* A record 'L', without its key. leases_encode returns the revision. */
-#define LEASE_HEAD_BYTES 12u
-struct lease_info leases_decode(const struct tree_record *record);
-uint64_t leases_encode(const struct lease_info *lease, uint8_t value[LEASE_HEAD_BYTES]);
-
 struct lease_clock {
     uint64_t time_ms;
     uint64_t index; /* of the last SAVE_DEADLINES; 0: there was none */
@@ -97,6 +87,8 @@ int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms);
 
 /* The lease with the smallest id that is at least `id`. STORE_NOT_FOUND: there is none. */
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease);
+/* The same for all leases that the leader counts down, which include those of tokens. */
+int leases_find_any(struct store *store, uint64_t id, struct lease_info *ret_lease);
 /* The key that has this lease for itself, valid until the store changes. Empty: there is none. */
 int leases_own_key(struct store *store, uint64_t id, struct bytes *ret_key);
 /* Calls `fn` for the keys of the lease, at most `count_max` times. */

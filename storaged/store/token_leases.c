@@ -55,15 +55,3 @@ int token_leases_remove(struct store *store, uint64_t id)
     store_tell_lease(store, id, 0);
     return system_remove(store, system_bytes(&key));
 }
-
-int token_leases_find_any(struct store *store, uint64_t id, struct lease_info *ret_lease)
-{
-    struct token_lease of_token;
-    int code = leases_find(store, id, ret_lease);
-    if (code < 0 || (!code && (ret_lease->id == id || ret_lease->id < TOKEN_LEASE_MIN)))
-        return code;
-    int found = token_leases_find(store, id, &of_token);
-    if (!found && (code || of_token.info.id < ret_lease->id))
-        *ret_lease = of_token.info;
-    return found == STORE_NOT_FOUND ? code : found;
-}

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "proto/commands/token.h"
-#include "storaged/store/leases.h"
+#include "storaged/store/lease_info.h"
 
 struct token_lease {
     struct lease_info info;
@@ -30,6 +30,3 @@ int token_leases_get(struct store *store, uint64_t id, struct token_lease *ret_l
 int token_leases_find(struct store *store, uint64_t id, struct token_lease *ret_lease);
 int token_leases_put(struct store *store, const struct token_lease *lease);
 int token_leases_remove(struct store *store, uint64_t id);
-
-/* As leases_find, for all leases that the leader counts down: those of clients and those of tokens. */
-int token_leases_find_any(struct store *store, uint64_t id, struct lease_info *ret_lease);

@@ -201,14 +201,14 @@ static int apply_create(struct apply *apply, const struct token *token)
 
 static int apply_create_expiring(struct apply *apply, const struct expiring_token *command)
 {
-    struct lease_info other = {};
-    int code = token_leases_find_any(apply->store, command->lease, &other);
-    if (code < 0)
-        return code;
-    if (code || other.id != command->lease)
+    struct tree_record other;
+    int code = get_record(apply->store, 'L', command->lease, &other);
+    if (code == STORE_NOT_FOUND)
+        code = get_record(apply->store, 'X', command->lease, &other);
+    if (code == STORE_NOT_FOUND)
         return create(apply, &command->token, (struct lease_info){command->lease, command->ttl_ms});
     apply->result.status = PROTO_STATUS_BUSY;
-    return 0;
+    return code;
 }
 
 /* A limited certificate with its name would get the rights of a token without a secret. */

@@ -12,7 +12,7 @@
 
 #include "proto/commands/token.h"
 #include "storaged/store/context.h"
-#include "storaged/store/leases.h"
+#include "storaged/store/lease_info.h"
 #include "storaged/store/store.h"
 
 /* Functions return 0 or -EBADMSG, unless they say more. */

@@ -565,10 +565,10 @@ START_TEST(test_tokens_keep_their_deadline_and_take_it_along)
     save_deadlines_encode(&bytes, &(struct save_deadlines){5, 1, deadline, sizeof(deadline)});
     ck_assert_uint_eq(apply_with(store, 0, &bytes).status, PROTO_STATUS_OK);
     ck_assert_uint_eq(change(store, "ci", "r"), PROTO_STATUS_OK);
-    ck_assert_int_eq(token_leases_find_any(store, 1, &lease), 0);
+    ck_assert_int_eq(leases_find_any(store, 1, &lease), 0);
     ck_assert(lease.id == ITS_LEASE && lease.ttl_ms == 60000 && lease.deadline_ms == 4321);
     ck_assert_uint_eq(delete(store, TOKEN_ADMIN, "ci"), PROTO_STATUS_OK);
-    ck_assert_int_eq(token_leases_find_any(store, 1, &lease), STORE_NOT_FOUND);
+    ck_assert_int_eq(leases_find_any(store, 1, &lease), STORE_NOT_FOUND);
     ck_assert_uint_eq(revoke_lease(store, 0, ITS_LEASE, true), PROTO_STATUS_NO_LEASE);
     ck_assert(!tokens_are_required(store));
     store_close(store);
