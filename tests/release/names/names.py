@@ -134,7 +134,7 @@ def names_in_help(build):
     for name in re.findall(r"^  ([a-z][a-z-]+) ", run(build, "conure-launch", "--help"), re.M):
         yield f"command conure-launch {name}"
     commands, _, aliases = run(build, "conure-repl", "help").partition("\nAliases:")
-    for name in re.findall(r"^  ([a-z]+) ", commands, re.M) + re.findall(r"(\w+) \(\w+\)", aliases):
+    for name in re.findall(r"^  ([a-z]+) ", commands, re.M) + re.findall(r"(\w+)\s\(\w+\)", aliases):
         yield f"command conure-repl {name}"
     yield from (f"key {name}" for name in keys_of(build))
 

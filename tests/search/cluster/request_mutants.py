@@ -27,7 +27,8 @@ REQUEST_MUTANTS = [
         ("httpd/etcd/lock/election.c", "if (response->succeeded) txn_answer_header", "if (response) txn_answer_header"),
     ]),
     ("a stream outlives its user's permission", "without a permission", [
-        ("httpd/etcd/rpc/duplex.c", "(duplex->kind->is_permitted && !duplex->kind->is_permitted(duplex))", "false"),
+        ("httpd/etcd/rpc/duplex.c", "!call_identify_again(request) || !is_permitted(duplex)",
+         "!call_identify_again(request)"),
     ]),
     ("a user who may only write gets the previous value", "although it was refused|expects 403", [
         ("httpd/etcd/kv/check.c", "return error || !put->prev_kv ? error", "return error || put->key.length ? error"),

@@ -128,6 +128,19 @@ static void encode_txn(struct buffer *into, unsigned first, unsigned end)
                &(struct txn_lists){&compare, &operation, NULL, 1, 1, 0, TXN_RESULT_BYTES_MAX});
 }
 
+/* The key does not exist yet. */
+static void encode_increment(struct buffer *into, unsigned number)
+{
+    struct txn_operation operation = {TXN_INCREMENT,
+                                      name_of(number),
+                                      (const uint8_t *)"1",
+                                      NAME_BYTES - 1,
+                                      1,
+                                      {.ttl_ms = LIMIT_TTL_MS_MAX}};
+    txn_encode(into,
+               &(struct txn_lists){nullptr, &operation, nullptr, 0, 1, 0, TXN_RESULT_BYTES_MAX});
+}
+
 static void encode_eval(struct buffer *into, unsigned first, unsigned end)
 {
     struct eval_item item = {.kind = EVAL_DELETE,
@@ -201,6 +214,7 @@ static void collect_commands(uint64_t token)
     COLLECT(encode_once, RECORDS / 2);
     COLLECT(encode_once, RECORDS);
     COLLECT(forget_encode, &(struct forget){UINT32_MAX});
+    COLLECT(encode_increment, 1);
     COLLECT(encode_token, RECORDS);
     COLLECT(token_create_expiring_encode,
             &(struct expiring_token){TOKEN_LEASE_MIN + 1, LIMIT_TTL_MS_MAX, {.id = "new"}});
