@@ -103,6 +103,13 @@ access.addEventListener('change', () => {
   showView();
 });
 
+/* Unsaved edits stay, because they belong to the same client. */
+access.addEventListener('rights', () => {
+    closeView();
+    showView();
+    notify('The permissions of your token have changed.');
+});
+
 document.getElementById('token').addEventListener('click', () => act(askForToken));
 
 /* ---- the theme ---- */

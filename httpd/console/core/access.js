@@ -1,5 +1,6 @@
 /* The token of this tab. What the page has read belongs to the token that has read it, so a module that keeps data
- * outside a view deletes them when `access` has the event 'change'. */
+ * outside a view deletes them when `access` has the event 'change'. The event 'rights' means that the token is the same, but
+ * its permissions have changed (scope.js). */
 
 /* It is kept for this tab only, and is never part of an address. Other paths of a proxy may lead to other clusters. */
 const tokenName = () => 'token' + location.pathname.slice(0, -1);

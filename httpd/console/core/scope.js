@@ -5,7 +5,7 @@ import {access} from './access.js';
 import {getJson} from './api.js';
 import {keyOfText, orderOf} from './bytes.js';
 
-/** @typedef {{read: string[], write: string[], cluster: boolean}} Rights */
+/** @typedef {{read: string[], write: string[], cluster: boolean, tokens: boolean, id: string}} Rights */
 /** @typedef {{write: string} | {writeIn: string} | {cluster: true}} Need `write` is a key, the name of a lock, or a prefix of
  * which all keys are changed. For `writeIn`, one key with the prefix suffices. */
 
@@ -21,7 +21,7 @@ export function outermost(prefixes) {
 }
 
 /** @type {Promise<Rights> | null} */
-let known = null; // the rights of a token never change
+let known = null; // until checkRights finds that they have changed
 
 access.addEventListener('change', () => { known = null; });
 
@@ -32,13 +32,38 @@ const common = (some, others) =>
   some.flatMap(one => others.flatMap(other => one.startsWith(other) ? [one] : other.startsWith(one) ? [other] : []));
 
 /** All rights if the node does not tell, as for an etcd user. The page changes only keys that it can also read. */
+async function fetchRights()
+{
+    const {id, read = [ '' ], write = [ '' ], cluster = true, tokens = true} =
+        await getJson('/whoami');
+    return {
+        id,
+        read : outermost(read.map(keyOfText)),
+        write : common(read.map(keyOfText), write.map(keyOfText)),
+        cluster,
+        tokens
+    };
+}
+
 function readRights() {
   if (!known) {
-    known = getJson('/whoami').then(({read = [''], write = [''], cluster = true}) =>
-      ({read: outermost(read.map(keyOfText)), write: common(read.map(keyOfText), write.map(keyOfText)), cluster}));
-    known.catch(() => { known = null; });
+      known = fetchRights();
+      known.catch(() => { known = null; });
   }
   return known;
+}
+
+/** The frame calls this with each poll. If the token has other rights now, `access` gets the event 'rights'. */
+export async function checkRights()
+{
+    const asked = readRights(), before = await asked;
+    if (before.id === 'none' && !access.token)
+        return;
+    const rights = await fetchRights();
+    if (known !== asked || JSON.stringify(rights) === JSON.stringify(before))
+        return;
+    known = Promise.resolve(rights);
+    access.dispatchEvent(new Event('rights'));
 }
 
 export const readablePrefixes = async () => (await readRights()).read;

@@ -5,8 +5,10 @@ import {Problem} from '../core/api.js';
 import {fill, h, markOf} from '../core/dom.js';
 import {doubting, mainDoubt} from '../core/doubts.js';
 import {every} from '../core/live.js';
+import {checkRights} from '../core/scope.js';
 import {timeText} from '../core/time.js';
 import {plural} from '../core/units.js';
+
 import {fetchCluster, isMember, problemsOf, whyNotCurrent} from './health.js';
 
 const POLL_MS = 2000;
@@ -59,6 +61,7 @@ export function openState(header, banner) {
     if (!mainDoubt())
       confirmed = begin;
     show();
+    await checkRights();
   }
 
   function restart() {

@@ -1,11 +1,13 @@
-/* The access tokens: what each of them allows, creating and deleting them. */
+/* The access tokens: what each of them allows, when it expires, creating and deleting them. */
 
 import {access} from '../core/access.js';
 import {change, getJson, postJson, Problem} from '../core/api.js';
 import {act, ask, notify} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
+import {secondsText} from '../core/units.js';
+
 import {rightsForm, showRights} from './rights.js';
-import {action, keepShowing, tableOf} from './rows.js';
+import {action, cell, keepShowing, setText, tableOf} from './rows.js';
 
 const SECRET_LENGTH = 43;
 
@@ -78,11 +80,29 @@ const noTokens = () => [
 function showTokens(place, tokens) {
   const rowOf = token => {
     const isUsed = token.id === usedToken();
-    return h('tr', {}, h('th', {scope: 'row'}, token.id, isUsed && h('div', {class: 'faint'}, 'used in this tab')),
-      h('td', {}, showRights(token)), h('td', {}, action('Delete …', token.id, () => askToDelete(token, tokens))));
+    return h('tr', {},
+             h('th', {scope : 'row'}, token.id,
+               isUsed && h('div', {class : 'faint'}, 'used in this tab')),
+             h('td', {}, showRights(token)), cell('Expires'),
+             h('td', {}, action('Delete …', token.id, () => askToDelete(token, tokens))));
   };
-  fill(place, tokens.length ? tableOf(['Token', 'Permissions'], h('tbody', {}, tokens.map(rowOf))) : noTokens());
+  fill(place, tokens.length ? tableOf([ 'Token', 'Permissions', 'Expires' ],
+                                      h('tbody', {}, tokens.map(rowOf)))
+                            : noTokens());
 }
+
+/* Only a cluster with a leader knows the remaining time. */
+function expiryText({expired, ttl_s : ttl, remaining_s : remaining})
+{
+    return expired              ? 'has expired'
+           : !ttl               ? 'never'
+           : remaining === null ? 'unknown'
+                                : `in ${secondsText(Math.ceil(remaining))}`;
+}
+
+/* The rows stay while only the time passes, so that they keep the focus. */
+const withoutTimes = tokens =>
+    JSON.stringify(tokens, (name, value) => name === 'remaining_s' ? undefined : value);
 
 /* A repeated request would fail because the token exists, and nobody would know its secret. */
 function create(token) {
@@ -119,8 +139,10 @@ export function open(place) {
   function show({tokens: next}) {
     const before = tokens;
     tokens = next;
-    if (JSON.stringify(next) !== JSON.stringify(before))
-      showTokens(list, tokens);
+    if (withoutTimes(next) !== withoutTimes(before))
+        showTokens(list, tokens);
+    list.querySelectorAll('[data-title=Expires]')
+        .forEach((each, index) => setText(each, expiryText(tokens[index])));
     if (!before || !before.length !== !next.length)
       showForm();
   }

@@ -24,7 +24,8 @@ const PERIODS = [['10 minutes', 600e3], ['1 hour', 3600e3], ['1 day', 86400e3]];
 
 /** @type {Map<string, Result>} */
 const kept = new Map();
-access.addEventListener('change', () => kept.clear());
+for (const event of ['change', 'rights'])
+    access.addEventListener(event, () => kept.clear());
 let wasChosen = false; // the buttons are made again for the new address, and one of them gets the focus back
 
 const signed = (/** @type {number} */ value, /** @type {(value: number) => string} */ format) =>

@@ -40,6 +40,26 @@ class TokensTest(PageTest):
             self.browser.find("form input[aria-label=Folder]")
             self.browser.open("about:blank")
 
+    def test_expiry_is_shown_and_changed_permissions_are_noticed(self):
+        with make_cluster(1) as cluster:
+            node = cluster.nodes[0]
+            for key in "one/a", "two/b":
+                node.put(key, "v")
+            token = node.shell("token", "create", "app", "--read", "one/", "--tokens", "--ttl", "2h")
+            node.shell("token", "create", "brief", "--read", "one/", "--ttl", "1s")
+            self.browser.open(f"{node.url}/console/icon.svg")
+            self.browser.driver.execute_script("sessionStorage.setItem('token', arguments[0])", token)
+            self.open("#/tokens", node)
+            self.browser.find("main tr", "in 1 h 5")
+            self.browser.find("main tr", "has expired")
+            self.browser.click("#views a", "Keys")
+            self.browser.find("[role=treeitem]", "one/")
+            node.shell("token", "change", "app", "--read", "one/", "--read", "two/")
+            self.browser.find("[role=treeitem]", "two/")
+            node.shell("token", "change", "app", "--read", "two/")
+            self.browser.wait(lambda: "one/" not in self.browser.find("[role=tree]").text, "the lost prefix is gone")
+            self.browser.open("about:blank")
+
     def test_first_token_is_not_asked_for_because_of_an_earlier_request(self):
         with make_cluster(1) as cluster:
             script = self.browser.driver.execute_script
