@@ -166,7 +166,7 @@ class Shell(Case):
     def proxy(self, choose: Callable[[str], Node]) -> str:
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy))
         server.choose = choose  # type: ignore[attr-defined]
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, daemon=True).start()
         self.addCleanup(server.shutdown)
         return f"http://127.0.0.1:{server.server_port}"
 
