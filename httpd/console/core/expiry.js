@@ -81,7 +81,10 @@ export async function expiryOf(key, id) {
 
 /** Restarts the key's own TTL, and returns it.
  * @param {string} key */
-export const renewKey = async key => timesOf(await (await change('POST', '/ttl', {query: {key}})).json());
+export async function renewKey(key) {
+  const response = await change('POST', '/ttl', /** @type {any} */ ({query: {key}}));
+  return timesOf(await response.json());
+}
 
 /** The revision of each of these keys that exists, and the id of its lease. Only lists show leases. Each page begins at
  * the next key that is looked for, so that a few keys of a large folder need few pages.
