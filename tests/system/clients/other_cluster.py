@@ -6,6 +6,7 @@ usage: other_cluster.py BUILD [CLASS[.TEST] ...]
 The class Upgrade runs under tests/release/previous_release.sh.
 """
 import http.server
+import importlib.util
 import os
 import pathlib
 import re
@@ -228,9 +229,11 @@ class Upgrade(Case):
         self.assert_foreign(self.start("new", 60), last_id, "new")
 
     def test_released_python_client_reloads_its_cache(self) -> None:
-        sys.path.insert(0, os.environ["CONURE_PREVIOUS"] + "/../source/deploy/clients")
+        path = os.environ["CONURE_PREVIOUS"] + "/../source/deploy/clients/conuredb.py"
+        released = importlib.util.module_from_spec(spec := importlib.util.spec_from_file_location("released", path))
+        spec.loader.exec_module(released)
         node = self.start("old")
-        client = self.enterContext(__import__("conuredb").Client(node.url))
+        client = self.enterContext(released.Client(node.url))
         cache = client.cache("app/")
         node.put("app/db", "changed")
         wait_for("the change", lambda: cache.get("app/db") == "changed")

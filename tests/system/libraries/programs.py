@@ -362,7 +362,7 @@ class TypeScript(Program):
             audited.close();"""), "a\nb\n")
 
     def test_types_of_the_examples_and_the_driver(self):
-        names = "cached_config", "compare_and_swap", "driver", "lock", "service", "sessions"
+        names = "cached_config", "compare_and_swap", "driver", "lock", "rate_limit", "service", "sessions"
         self.tsc("".join(f"import './{name}.ts';" for name in names))
 
     def test_types_of_reassigned_results_mocks_and_subclasses(self):
