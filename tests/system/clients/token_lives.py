@@ -112,7 +112,8 @@ class Expiry(OneNode):
         after = json.loads(self.expect(200, "GET /whoami", token))
         self.assertEqual((after["ttl_s"], after["read"], after["write"]), (7200, [], ["b"]))
         self.assertTrue(7000 < after["remaining_s"] < before["remaining_s"] <= 7200, (before, after))
-        self.assertRegex(self.node.shell("token", "list"), r'^ci --write "b" \(expires in 1h5\dm\)\nforever --read "a"$')
+        self.assertRegex(self.node.shell("token", "list"),
+                         r'^ci --write "b" \(expires in 1h5\dm\)\nforever --read "a"$')
 
     def test_clients_see_no_lease(self) -> None:
         token = self.create("ci", "--all", "--ttl", "1h")
@@ -251,7 +252,8 @@ class ThreeNodes(Case):
         self.node, self.follower = self.cluster.nodes[0], self.cluster.nodes[2]
 
     def test_a_lagging_node_applies_the_current_permissions(self) -> None:
-        token = self.create("app", "--write", "kept", "--write", "lost", "--read", "kept", "--read", "lost", "--cluster")
+        token = self.create("app", "--write", "kept", "--write", "lost", "--read", "kept", "--read", "lost",
+                            "--cluster")
         self.assertEqual(send(self.follower, "PUT /kv/lost", token, "old")[0], 200)
         requests = [(f"{method} /kv/{key}", "v" if method == "PUT" else None)
                     for method in ("PUT", "GET") for key in ("kept", "lost", "gained")]
