@@ -57,6 +57,8 @@ static struct {
     {"a list that breaks off"},
     {"a range of etcd that breaks off"},
     {"a watch that ends with its token"},
+    {"a watch that outlasts a change of its token"},
+    {"a token that expires"},
     {"a read from the view of a transaction"},
     {"a read that waits for its pages"},
     {"a reply in a slot"},
