@@ -32,7 +32,7 @@ select_group() {
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
     quick) install curl openssl procps iproute2 util-linux locales python3-protobuf python3-grpcio etcd-client ;;
     ccache | git) install "$1" ;;
-    lint) install git clang-tidy-22 flake8 mypy python3-typeshed eslint node-typescript ;;
+    lint) install git clang-tidy-22 flake8 mypy python3-typeshed python3-aiohttp eslint node-typescript ;;
     fuzzers) install clang-22 libclang-rt-22-dev llvm-22 ;;
     etcd) unpack etcd-server ;;
     system)

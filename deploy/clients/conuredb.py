@@ -1,4 +1,6 @@
-"""A client for ConureDB. It needs Python 3.10 and requests. deploy/docs/clients.md is its manual.
+"""A client for ConureDB. deploy/docs/clients.md is its manual.
+
+It needs Python 3.10 and requests. AsyncClient also needs aiohttp, which nothing else imports.
 
 Keys and values are strings, stored as UTF-8. Other bytes appear as lone surrogates ("surrogateescape"), so they
 survive a round trip. Times are in seconds. Threads and forked processes may share a Client, and the tasks of
@@ -386,7 +388,7 @@ class _Threads:
         return _Body(response)
 
 
-# ---- the runtime of AsyncClient: tasks and the streams of asyncio ----
+# ---- the runtime of AsyncClient: tasks and aiohttp ----
 
 class _AsyncLatch:
     def __init__(self) -> None:
@@ -417,162 +419,145 @@ def _tls_context(ca: str, cert: tuple[str, str] | None, *_times: float) -> ssl.S
     return context
 
 
-class _Link:
-    """One HTTP/1.1 connection. It raises the exceptions of requests, so that a call judges both runtimes alike."""
+class _Link(asyncio.Task[Any]):
+    """The task that gets one response of aiohttp. The timeouts of aiohttp are rounded up, and leave out the upload."""
+    _inherited: list["_Link"] = []
+    connection: Any = None  # once it is set, the request may have been sent
+    connected_at = 0.0
 
-    def __init__(self) -> None:
-        self._loop, self._pid, self._reader = asyncio.get_running_loop(), os.getpid(), asyncio.StreamReader()
-        self._protocol = asyncio.StreamReaderProtocol(self._reader)
-        self._transport: Any = None
-        self._left: float = 0  # bytes of the body, or of its current chunk
-        self._is_chunked = self._stays_open = False
-
-    async def connect(self, origin: str, context: ssl.SSLContext | None, timeout: float) -> None:
-        async def connect() -> None:
-            self._transport, _ = await self._loop.create_connection(
-                lambda: self._protocol, url.hostname or "", url.port or (443 if context else 80), ssl=context)
-        url, task = urllib.parse.urlsplit(origin), self._loop.create_task(connect())
-        try:
-            await asyncio.wait([task], timeout=timeout)  # before Python 3.12, wait_for can lose a cancellation
-        finally:
-            # The end of asyncio.run cancels the task too, but a release must go on.
-            error = TimeoutError("timed out") if task.cancel() or task.cancelled() else task.exception()
-        if error:
-            kind = requests.exceptions.SSLError if isinstance(error, ssl.SSLError) else _NotConnected
-            raise kind(f"cannot connect: {error!r}") from error
-
-    async def ask(self, request: bytes, timeout: float) -> requests.Response:
-        """Returns the response without its body."""
-        self._transport.write(request)
-        return await self._within(timeout, self._read_head, request.startswith(b"HEAD "))
+    async def head(self, timeout: float, limit: _Deadline) -> Any:
+        """Connecting and responding may each take `timeout`. Before Python 3.12, wait_for can lose a cancellation."""
+        await asyncio.wait([self], timeout=min(timeout, limit.left()))
+        if self.connection and not self.done():
+            await asyncio.wait([self], timeout=min(self.connected_at + timeout, limit.end) - time.monotonic())
+        with self._errors_of_requests():
+            if not self.done() or self.cancelled():  # the end of asyncio.run cancels it too, but a release must go on
+                raise TimeoutError("timed out")
+            return self.result()
 
     async def read(self, timeout: float) -> bytes:
         """The result is empty at the end of the body."""
-        return await self._within(timeout, self._read_piece) if self._left or self._is_chunked else b""
-
-    def is_reusable(self) -> bool:
-        reader = self._reader
-        return self._stays_open and not (reader.at_eof() or reader.exception() or self._transport.is_closing())
+        content = self.result().content
+        if timeout <= 0 and not content.at_eof():
+            raise requests.Timeout("timed out")
+        timer = self.get_loop().call_later(timeout, content.set_exception, TimeoutError("timed out"))
+        try:
+            with self._errors_of_requests():
+                return bytes(await content.readany())
+        finally:
+            timer.cancel()
 
     def hang_up(self) -> None:
-        if self._transport and not self._loop.is_closed() and self._pid == os.getpid():
-            self._transport.abort()
-
-    __del__ = hang_up  # the event loop would keep the socket of a client that the program has dropped
+        """Has no effect on a connection that has returned to the pool."""
+        if self.connection and self.connection.transport and not self.get_loop().is_closed():
+            self.connection.transport.abort()  # aiohttp would wait for the node to confirm the end of TLS
+        if not (self.cancel() or self.cancelled() or self.exception()):
+            self.result().close()
 
     def free(self) -> None:
         """The event loop closes the socket after `hang_up`."""
 
     def disown(self) -> None:
-        """The parent's event loop does not run in a forked process."""
+        """If a forked process dropped the response, aiohttp would end the parent's connection."""
+        self._inherited.append(self)
 
-    async def _within(self, timeout: float, read: Callable[..., Awaitable[_T]], *arguments: Any) -> _T:
-        if timeout <= 0:
-            raise requests.Timeout("timed out")
-        timer = self._loop.call_later(timeout, self._reader.set_exception, TimeoutError("timed out"))
+    @contextlib.contextmanager
+    def _errors_of_requests(self) -> Iterator[None]:
+        """A call judges both runtimes alike. aiohttp keeps only the text of some TLS errors."""
+        import aiohttp
         try:
-            return await read(*arguments)
-        except (OSError, EOFError, ValueError, asyncio.LimitOverrunError) as error:
-            kind = requests.exceptions.SSLError if isinstance(error, ssl.SSLError) else requests.ConnectionError
-            raise kind(f"no complete response: {error!r}") from error
-        finally:
-            timer.cancel()
-
-    async def _read_head(self, has_no_body: bool) -> requests.Response:
-        first, *fields = (await self._reader.readuntil(b"\r\n\r\n"))[:-4].decode("latin-1").split("\r\n")
-        response, (version, status, *_) = requests.Response(), first.split(" ")
-        response.status_code, response.encoding, response.raw, headers = int(status), "utf-8", self, response.headers
-        for name, _, value in (field.partition(":") for field in fields):
-            headers[name] = value.strip()
-        has_no_body |= response.status_code in (204, 304)
-        self._is_chunked = not has_no_body and "Transfer-Encoding" in headers
-        self._left = 0 if has_no_body or self._is_chunked else float(headers.get("Content-Length", math.inf))
-        self._stays_open = version == "HTTP/1.1" and headers.get("Connection", "").lower() != "close"
-        return response
-
-    async def _read_piece(self) -> bytes:
-        if not self._left:
-            self._left = int((await self._reader.readuntil(b"\r\n")).partition(b";")[0], 16)
-        if not self._left:  # this is the last chunk, which trailers may follow
-            while await self._reader.readuntil(b"\r\n") != b"\r\n":
-                pass
-            self._is_chunked = False
-            return b""
-        piece = await self._reader.read(int(min(self._left, 2**16)))
-        if not piece and self._left < math.inf:
-            raise EOFError("the connection was closed")
-        self._left -= len(piece)
-        if self._is_chunked and not self._left:
-            await self._reader.readexactly(2)
-        return piece
+            yield
+        except (OSError, aiohttp.ClientError, aiohttp.http.HttpProcessingError) as error:
+            if "[SSL" in str(error):
+                raise requests.exceptions.SSLError(str(error)) from error
+            if not self.connection:
+                raise _NotConnected(f"cannot connect: {error}") from error
+            raise requests.ConnectionError(f"no complete response: {error}") from error
 
 
-class _Links:
-    """The idle connections of one event loop. requests only encodes the request, and holds the response."""
+def _prepared(method: str, url: str, auth: Any, headers: Mapping[str, str | None] | None = None, params: Any = None,
+              data: Any = None, json: Any = None) -> requests.PreparedRequest:
+    request: Any = requests.PreparedRequest()
+    request.prepare_method(method)
+    request.prepare_url(url, params)
+    request.prepare_headers({name: value for name, value in (headers or {}).items() if value is not None})
+    request.prepare_body(data, None, json)
+    auth(request)
+    if not all(f"{name}{value}".isprintable() for name, value in request.headers.items()):
+        raise ValueError("the token or a header contains a control character")
+    return request
 
-    def __init__(self, size: int) -> None:
-        self._size = size
-        self._idle = collections.defaultdict[str, list[_Link]](list)
 
-    async def send(self, method: str, url: str, timeout: float, limit: _Deadline, *, verify: str | bool,
-                   cert: tuple[str, str] | None, stream: bool = False, **options: Any) -> requests.Response:
-        if limit.left() <= 0:
-            raise _NotConnected("timed out")
-        origin, request = self._encode(method, url, **options)
-        link = self._take(origin)
-        try:
-            if not link.is_reusable():
-                context = self._context(verify, cert) if origin.startswith("https") else None
-                await link.connect(origin, context, min(timeout, limit.left()))
-            response = await link.ask(request, min(timeout, limit.left()))
-            response.url, pieces = url, []
-            if stream and response.status_code == 200:
-                return response
-            while piece := await link.read(min(timeout, limit.left())):
-                pieces.append(piece)
-        except BaseException:
-            link.hang_up()
-            raise
-        vars(response).update(_content=b"".join(pieces), _content_consumed=True, raw=None)
-        if link.is_reusable() and len(self._idle[origin]) < self._size:
-            self._idle[origin].append(link)
-        else:
-            link.hang_up()
-        return response
+def _current_tls_context(verify: str | bool, cert: tuple[str, str] | None) -> ssl.SSLContext:
+    default = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
+    ca = default or requests.utils.DEFAULT_CA_BUNDLE_PATH if isinstance(verify, bool) else verify
+    return _tls_context(ca, cert and (cert[0], cert[1]), *map(os.path.getmtime, [ca, *(cert or ())]))
 
-    def hang_up(self, is_idle: bool) -> None:
-        """From now on, each request closes its connection."""
-        self._size = 0
-        for links in self._idle.values():
-            while links:
-                links.pop().hang_up()
 
-    def _take(self, origin: str) -> _Link:
-        while self._idle[origin]:
-            if (link := self._idle[origin].pop()).is_reusable():
-                return link
-            link.hang_up()
-        return _Link()
+@functools.cache
+def _links_class() -> Any:
+    import aiohttp
+    import yarl  # a dependency of aiohttp
 
-    def _context(self, verify: str | bool, cert: tuple[str, str] | None) -> ssl.SSLContext:
-        default = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
-        ca = default or requests.utils.DEFAULT_CA_BUNDLE_PATH if isinstance(verify, bool) else verify
-        return _tls_context(ca, cert and (cert[0], cert[1]), *map(os.path.getmtime, [ca, *(cert or ())]))
+    class Links(aiohttp.TCPConnector):
+        """The connections of one event loop. requests encodes the request, and holds the response."""
 
-    def _encode(self, method: str, url: str, auth: Any, headers: Mapping[str, str | None] | None = None,
-                params: Any = None, data: Any = None, json: Any = None) -> tuple[str, bytes]:
-        request: Any = requests.PreparedRequest()
-        request.prepare_method(method)
-        request.prepare_url(url, params)
-        request.prepare_headers({name: value for name, value in (headers or {}).items() if value is not None})
-        request.prepare_body(data, None, json)
-        auth(request)
-        scheme, _, authority, target = request.url.partition("#")[0].split("/", 3)
-        lines = [f"{request.method} /{target} HTTP/1.1", f"Host: {authority.rpartition('@')[2]}",
-                 *(f"{name}: {value}" for name, value in request.headers.items())]
-        if not all(map(str.isprintable, lines)):
-            raise ValueError("the token or a header contains a control character")
-        return f"{scheme}//{authority}", "\r\n".join([*lines, "\r\n"]).encode("latin-1") + to_bytes(request.body or b"")
+        def __init__(self) -> None:
+            self._pid, self._has_hung_up = os.getpid(), False
+            super().__init__(limit=0, keepalive_timeout=3600, use_dns_cache=False, resolver=aiohttp.ThreadedResolver())
+
+        async def send(self, method: str, url: str, timeout: float, limit: _Deadline, *, verify: str | bool,
+                       cert: tuple[str, str] | None, stream: bool = False, **options: Any) -> requests.Response:
+            if limit.left() <= 0:
+                raise _NotConnected("timed out")
+            context = url.startswith("https") and _current_tls_context(verify, cert)
+            link, pieces = _Link(self._ask(_prepared(method, url, **options), context), name="conuredb"), []
+            try:
+                head, response = await link.head(timeout, limit), requests.Response()
+                response.status_code, response.url, response.encoding, response.raw = head.status, url, "utf-8", link
+                response.headers.update(head.headers.items())
+                if stream and head.status == 200:
+                    return response
+                while piece := await link.read(min(timeout, limit.left())):
+                    pieces.append(piece)
+            except BaseException:
+                link.hang_up()
+                raise
+            finally:
+                if self._has_hung_up:
+                    self.hang_up()
+            vars(response).update(_content=b"".join(pieces), _content_consumed=True, raw=None)
+            return response
+
+        async def connect(self, *arguments: Any, **options: Any) -> Any:
+            link: Any = asyncio.current_task()
+            link.connection, link.connected_at = await super().connect(*arguments, **options), time.monotonic()
+            if transport := link.connection.transport:
+                transport.set_write_buffer_limits(2**30)  # aiohttp logs an error if a paused upload is aborted
+            return link.connection
+
+        def hang_up(self, is_idle: bool = False) -> None:
+            """From now on, each request closes its connection. `close` would also end the running requests."""
+            self._has_hung_up = True
+            while self._conns and self._pid == os.getpid() and not self._loop.is_closed():
+                for protocol, _ in self._conns.popitem()[1]:
+                    if protocol.transport:
+                        protocol.transport.abort()
+
+        def __del__(self, *_: Any) -> None:
+            self.hang_up()  # aiohttp would log an error, and end the parent's connections in a forked process
+
+        async def _ask(self, request: Any, context: Any) -> Any:
+            """Each request has its own session, so the program has none to close, and no cookie is kept."""
+            async def body() -> AsyncIterator[bytes]:  # aiohttp warns about plain bytes beyond 1 MiB
+                yield to_bytes(request.body)
+            async with aiohttp.ClientSession(connector=self, connector_owner=False, timeout=aiohttp.ClientTimeout(),
+                                             skip_auto_headers=["Accept-Encoding", "Content-Type"]) as session:
+                vars(session)["_retry_connection"] = False  # a repeated PUT or DELETE would hide an unknown outcome
+                return await session.request(request.method, yarl.URL(request.url, encoded=True).with_user(None),
+                                             headers=request.headers, data=body() if request.body else None,
+                                             ssl=context, allow_redirects=False)
+    return Links
 
 
 class _PerLoop(Generic[_T]):
@@ -601,10 +586,11 @@ class _Task(asyncio.Task[object]):
 
 
 class _Tasks:
-    Latch, Pool = _AsyncLatch, _Links
+    Latch, Pool = _AsyncLatch, staticmethod(lambda size: _links_class()())
     _running: set[asyncio.Task[object]] = set()  # an event loop has only weak references
 
     def per_owner(self, create: Callable[[], _T]) -> _PerLoop[_T]:
+        _links_class()  # without aiohttp, the creation of the client fails
         return _PerLoop(create)
 
     async def sleep(self, seconds: float) -> None:

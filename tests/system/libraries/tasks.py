@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What is particular to AsyncClient: cancellation, coroutines as callbacks, event loops, and its own HTTP.
+"""What is particular to AsyncClient: cancellation, coroutines as callbacks, event loops, and its use of aiohttp.
 
 usage: tasks.py BUILD asyncio [CLASS[.TEST]]
 """
@@ -281,7 +281,8 @@ class Http(Tasks):
                 while not writer.is_closing():
                     await reader.readuntil(b"\r\n\r\n")
                     for byte in responses.pop(0):
-                        writer.write(bytes([byte]))
+                        if not writer.is_closing():  # the client hangs up at the first invalid byte
+                            writer.write(bytes([byte]))
                         await asyncio.sleep(0)
                     if len(responses) < 4:
                         writer.close()
@@ -290,6 +291,43 @@ class Http(Tasks):
                 async with conuredb.AsyncClient(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}") as client:
                     texts = [(await client.request(method, "/")).text for method in "GET GET HEAD GET GET".split()]
             assert (texts, len(connections)) == (["ok", "", "", "until the end", "whole"], 4), texts""")
+
+    def test_aiohttp_adds_nothing(self):
+        """By default, it would keep the cookie, normalize the path, and repeat the PUT that gets no response."""
+        self.check(r"""
+            async def serve(reader, writer):
+                for response in b"HTTP/1.1 204 OK\r\nSet-Cookie: a=b\r\n\r\n", b"":
+                    heads.append(await reader.readuntil(b"\r\n\r\n"))
+                    writer.write(response)
+                writer.close()
+            heads = []
+            async with await asyncio.start_server(serve, "127.0.0.1") as server:
+                async with conuredb.AsyncClient(f"http://localhost:{server.sockets[0].getsockname()[1]}") as client:
+                    await client.request("GET", "/a/%2E%2E/b?c=%2F")
+                    error, = await asyncio.gather(client.request("PUT", "/other"), return_exceptions=True)
+            assert isinstance(error, conuredb.Unavailable), error
+            assert [head.split()[1] for head in heads] == [b"/a/../b?c=%2F", b"/other"], heads
+            assert b"Cookie" not in heads[1], heads""")
+
+    def test_timeout_includes_the_upload(self):
+        """The listener accepts no connection, so the kernel takes only the start of the body."""
+        self.check("""
+            import socket
+            with socket.create_server(("127.0.0.1", 0)) as listener:
+                async with conuredb.AsyncClient(f"http://127.0.0.1:{listener.getsockname()[1]}", timeout=0.5) as client:
+                    error, = await asyncio.gather(client.request("PUT", "/other", data=bytes(2**25)),
+                                                  return_exceptions=True)
+            assert "no complete response: timed out" in str(error), error""")
+
+    def test_only_async_client_needs_aiohttp(self):
+        server = self.server(lambda _: (200, {}))
+        self.assertEqual(self.program("""
+            db.request("GET", "/")
+            try:
+                conuredb.AsyncClient()
+            except ImportError as error:
+                print(error.name)""", first="import sys; sys.modules['aiohttp'] = None",
+                                      CONURE_SERVERS=server.url), "aiohttp\n")
 
     def test_invalid_request_is_not_sent(self):
         relay = self.enterContext(Relay(self.node.url))
