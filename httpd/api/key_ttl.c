@@ -101,6 +101,9 @@ int key_ttl_prepare(struct request *request, struct problem *problem)
     struct renew_record *record = &ttl->record;
     record->only_shows = request->method != METHOD_POST;
     request_set_data(request, ttl, free_data);
+    if (!record->only_shows && (request->head.if_match || request->head.if_none_match))
+        return problem_set(problem, HTTP_BAD_REQUEST,
+                           "a renewal has no conditions; to renew only your own key, use a lease");
     return kv_read_key(request, record->only_shows ? TOKEN_READ : TOKEN_WRITE, &record->key,
                        &record->key_bytes, problem);
 }

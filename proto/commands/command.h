@@ -45,6 +45,8 @@ enum command_condition {
 struct key_lease {
     uint64_t id, ttl_ms;
 };
+/* Once the cluster requires this MESSAGES_VERSION, PUT_WITH_LEASE may name the key's own lease. */
+constexpr uint16_t COMMAND_OWN_LEASE_SINCE = 14;
 extern const struct format key_lease_format;
 bool key_lease_exists(const struct key_lease *lease);
 

@@ -18,6 +18,6 @@ struct key_ttl {
  * printed. */
 int key_ttl_parse(const struct invocation *invocation, struct key_ttl *ret_ttl);
 int key_ttl_find(const struct invocation *invocation, struct bytes key, struct key_ttl *ret_ttl);
-/* Whether the lease of a current record is that of the key's own TTL, which no put can name. */
+/* Whether the lease of a current record is that of the key's own TTL, which no transaction can name. */
 int key_ttl_is_own(const struct invocation *invocation, const struct record *record,
                    bool *ret_is_own);

@@ -154,9 +154,21 @@ uint64_t scout_key_command(struct store *store, struct bytes key, uint64_t lease
     return 1;
 }
 
+/* A put that names the lease of the key's own TTL keeps that lease. */
 static int apply_key(struct apply *apply, const struct command *command)
 {
-    return apply_key_command(apply, command, &apply->result);
+    struct bytes own_key = {};
+    int code = command->lease.id && apply->store->version_min >= COMMAND_OWN_LEASE_SINCE
+                   ? leases_own_key(apply->store, command->lease.id, &own_key)
+                   : 0;
+    if (code)
+        return code;
+    if (!own_key.length || bytes_compare(own_key, (struct bytes){command->key, command->key_bytes}))
+        return apply_key_command(apply, command, &apply->result);
+    struct command put = *command;
+    put.lease = (struct key_lease){};
+    put.keeps_lease = true;
+    return apply_key_command(apply, &put, &apply->result);
 }
 
 static uint64_t scout_key_of(struct apply *apply, const struct command *command)

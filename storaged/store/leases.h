@@ -13,7 +13,7 @@
  * needs no space. If 'E' exists, a new lease has its id minus the index of the entry instead.
  *
  * A key that was written with a time to live has a lease of its own. Such a lease contains the key in
- * its record, has no record 'K', and ends when the key is written again or deleted.
+ * its record, has no record 'K', and ends when the key is deleted, or written without keeping it.
  *
  * If a lease expires with more keys than the key budget allows, it loses only so many, and gets the
  * time to live LEASE_ENDING_TTL_MS. So every leader lets it expire again at once, until no key is left.

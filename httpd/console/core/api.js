@@ -253,14 +253,15 @@ export async function put(key, bytes, {revision, lease} = {}) {
     const response = await change('PUT', '/kv', {query: {key, ...query}, body: bytes, headers: condition(revision)});
     return Number(response.headers.get('X-Conure-Revision'));
   };
-  if (lease && !lease.id)
+  const id = lease?.id ?? lease?.own;
+  if (lease && !id)
     return write({ttl: ttlOf(lease)});
   try {
-    return await write({lease: lease?.id});
+    return await write({lease: id});
   } catch (error) {
     if (!lease || error.status !== 404)
       throw error;
-    /* The lease was only for this key, or it has expired. */
+    /* The lease was only for another key, or it has ended. */
     return write({ttl: ttlOf(lease)});
   }
 }

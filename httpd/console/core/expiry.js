@@ -1,7 +1,7 @@
 /* When keys expire. Each write replaces the expiry of a key, so the console must read it and write it again.
  *
- * A key stays in a lease that can have several keys. The lease of a key that was written with `ttl` ends with the next
- * write, so this key gets the time that was left. */
+ * A key stays in a lease that can have several keys. The lease of a key that was written with `ttl` can be kept only by a
+ * PUT of that key. Otherwise, the key gets the time that was left. */
 
 import {change, getJson, list, Problem, readLease} from './api.js';
 import {endAfter, keyOf, orderOf, readable} from './bytes.js';
@@ -10,7 +10,7 @@ import {h} from './dom.js';
 import {listLeases} from './leases.js';
 import {readablePrefixes} from './scope.js';
 
-/** @typedef {{id?: string, ttl_s?: number, end?: number, keys_count?: number}} Lease `end` is a time of Date.now(). */
+/** @typedef {{id?: string, own?: string, ttl_s?: number, end?: number, keys_count?: number}} Lease `end` is a time of Date.now(). */
 /** @typedef {{key: string, revision: number}} Version */
 
 const PAGE = 1000; // lines of a list
@@ -63,14 +63,14 @@ export async function leaseOf(id) {
 const timesOf = ({ttl_s: ttl, remaining_s: left}) => ({ttl_s: ttl, end: Date.now() + 1000 * left});
 
 /** The same for a key that a list has shown with this lease. Whoever may read the key learns its times. For a TTL of the key's
- * own, there is no id.
+ * own, the id is in `own`.
  * @param {string} key
  * @param {string} id
  * @returns {Promise<Lease | null>} */
 export async function expiryOf(key, id) {
   try {
     const found = await getJson('/ttl', {key});
-    return found.ttl_s && {...timesOf(found), ...found.lease && {id}};
+    return found.ttl_s && {...timesOf(found), ...found.lease ? {id} : {own: id}};
   } catch (error) {
     const {status} = /** @type {any} */ (error);
     if (status !== 404 && status !== 409)

@@ -195,7 +195,7 @@ export function openValue(place, {key, options}) {
 
   async function renewTtl() {
     const before = base, lease = await renewKey(key);
-    before.lease = lease;
+    before.lease = {...before.lease, ...lease};
     showState(editor.problem());
     notify(`${readable(key)} ${expiryText(lease)}.`);
   }

@@ -126,11 +126,20 @@ class Ttls(OnCluster):
         self.assertEqual(len(changes(self.node, "own")), 1)
         self.assertEqual(times(self.node, "GET /ttl/leased")["lease"], lease)
         self.refused("POST /ttl/leased", 409, f"belongs to the lease {lease}")
+        self.refused("POST /ttl/own", 400, "no conditions", **{"If-Match": '"1"'})
         self.refused("POST /ttl/permanent", 409, "does not expire")
         for method in "GET", "POST":
             self.refused(f"{method} /ttl/missing", 404, "no such key")
         self.assertEqual((self.node.shell("renew", "own"), self.node.shell("ttl", "permanent")), ("3600", "never"))
         self.assertNotIn("ttl_s", json.loads(self.node.shell("get", "permanent", "--json")))
+
+    def test_put_with_the_own_lease_keeps_the_whole_ttl(self):
+        self.node.ask("PUT", "/kv/kept?ttl=1h", b"old")
+        lease = self.node.lease_of("kept")["id"]
+        self.node.ask("PUT", f"/kv/kept?lease={lease}", b"new")
+        self.assertEqual((self.node.get("kept"), self.node.lease_of("kept")["id"]), ("new", lease))
+        self.assertEqual(times(self.node, "POST /ttl/kept")["ttl_s"], 3600)
+        self.refused(f"PUT /kv/another?lease={lease}", 404, "no such lease", "v")
 
     def test_renewal_clears_a_saved_deadline(self):
         """The next leader would otherwise continue from the deadline before the renewal."""
@@ -186,6 +195,7 @@ class Upgrade(unittest.TestCase):
             done = subprocess.run([f"{BUILD}/conure-repl", "--server", node.url, *words], capture_output=True,
                                   text=True, timeout=PATIENCE_S)
             self.assertIn("finish-upgrade", done.stderr)
+        self.assertEqual(ask(node, f"PUT /kv/session?lease={node.lease_of('session')['id']}", "new")[0], 404)
         self.assertEqual(json.loads(node.shell("get", "session", "--json"))["value"], "v")
         self.assertEqual(json.loads(node.ask("GET", "/kv?prefix=&count_only=true"))["count"], 1)
         self.assertFalse(node.status()["upgrade_finished"])
