@@ -125,8 +125,9 @@ class Token(NamedTuple):
     write: list[str]
     cluster: bool
     tokens: bool
-    ttl: float | None  # None: it does not expire
+    ttl: float | None  # None: it does not expire, or has expired
     remaining: float | None
+    expired: bool
 
 
 # ---- encodings ----
@@ -379,6 +380,9 @@ class _Threads:
 
     async def result(self, value: Any) -> Any:
         """Takes what a callback or a public method has returned."""
+        if inspect.iscoroutine(value):
+            value.close()
+            raise TypeError("only AsyncClient takes a coroutine function")
         return value
 
     async def next(self, watch: Any) -> Changes | None:
@@ -576,9 +580,10 @@ class _PerLoop(Generic[_T]):
 
 class _Task(asyncio.Task[object]):
     """At its end, asyncio.run cancels all tasks, and waits for them. This one continues for `grace` seconds."""
-    grace = 0.0
+    grace, is_cancelled = 0.0, False
 
     def cancel(self, msg: Any = None) -> bool:
+        self.is_cancelled = True
         if not self.grace:
             return super().cancel(msg)
         self.get_loop().call_later(self.grace, super().cancel, msg)
@@ -760,15 +765,19 @@ class _Queues:
         self._queues: dict[bytes, collections.deque[_AnyLatch]] = {}
 
     async def in_turn(self, key: bytes, work: Callable[[], Awaitable[_T]], until: float, patience: float) -> _T:
-        """The caller goes ahead at `until`, or if the queue has not moved for `patience` seconds: the first caller
-        may be waiting for it, or for a cluster that has failed."""
+        """The caller goes ahead if the queue has not moved for `patience` seconds, or at all before `until`: the first
+        caller may be waiting for it, or for a cluster that has failed. In a queue that moves, it gives up at `until`."""
         if _is_updating.get():  # a nested call would wait for itself, or take two turns in any order
             return await work()
         waiters, waiter, first = collections.deque[_AnyLatch](), self._runtime.Latch(), None
         try:
             _is_updating.set(True)
             (waiters := self._queues.setdefault(key, waiters)).append(waiter)
-            while (head := waiters[0]) not in (waiter, first) and (left := until - time.monotonic()) > 0:
+            while (head := waiters[0]) not in (waiter, first):
+                if (left := until - time.monotonic()) <= 0:
+                    if first:
+                        raise Conflict("the earlier updates of this key have used up the time")
+                    break
                 first = head
                 await waiter.wait(min(patience, left))
             return await work()
@@ -1015,7 +1024,7 @@ class _Client:
                                     limit: _Deadline) -> None:
         try:
             await self._public("put", key, value, lease=lease, if_revision=revision, **self._rest(limit))
-        except LockLost:  # or it is the private lease of a key with a TTL, which no write can name
+        except LockLost:  # or it is the key's own TTL, which a write can name only after the upgrade from 0.10
             self._set_reported_loss(lease, False)  # the program has not seen this error
             response = await self._exchange("GET", f"/leases/{lease}", deadline=limit.left())
             remaining = 0 if response.status_code == 404 else _checked(response).json()["remaining_s"]
@@ -1205,7 +1214,7 @@ class AsyncClient(_Client, contextlib.AbstractAsyncContextManager["AsyncClient"]
     async def tokens(self: _Client, *, deadline: float | None = None) -> list[Token]:
         listed = _checked(await self._exchange("GET", "/tokens", deadline=deadline)).json()["tokens"]
         return [Token(each["id"], each["read"], each["write"], each["cluster"], each["tokens"], each.get("ttl_s"),
-                      each.get("remaining_s")) for each in listed]
+                      each.get("remaining_s"), each.get("expired", False)) for each in listed]
 
     # ---- watches, leases and locks ----
 
@@ -1613,12 +1622,18 @@ class Watch(Iterator[Changes], contextlib.AbstractContextManager["Watch"]):
 
 class AsyncWatch(AsyncIterator[Changes], contextlib.AbstractAsyncContextManager["AsyncWatch"]):
     def __init__(self, stream: _Stream) -> None:
-        self._stream = stream
+        self._stream, self._has_reader = stream, False
 
     async def __anext__(self) -> Changes:
-        if (changes := await self._stream.next()) is None:
-            raise StopAsyncIteration
-        return changes
+        if self._has_reader:
+            raise Error("another task is reading this watch")
+        self._has_reader = True
+        try:
+            if (changes := await self._stream.next()) is None:
+                raise StopAsyncIteration
+            return changes
+        finally:
+            self._has_reader = False
 
     async def close(self) -> None:
         """Frees the connection. A loop over the watch ends, also in another task."""
@@ -1753,6 +1768,15 @@ class AsyncCache(_Cache, contextlib.AbstractAsyncContextManager["AsyncCache"]):
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
+
+    async def _call_on_change(self) -> None:
+        """A callback that awaits a task which it has cancelled has failed like any other."""
+        try:
+            await self._client._runtime.result(self._on_change(self))
+        except asyncio.CancelledError as error:
+            if getattr(asyncio.current_task(), "is_cancelled", True):
+                raise
+            raise Error("on_change has awaited a cancelled task") from error
 
     async def _open(self, deadline: float | None) -> "AsyncCache":
         has_notified = _AsyncLatch()

@@ -43,7 +43,7 @@ type Lifetime = {ttlMs: number | undefined; remainingMs: number | undefined};
 export type Expiry = Lifetime & {revision: number; lease: number | undefined};
 /** `read` and `write` are prefixes of keys. */
 export type Permissions = {read: string[]; write: string[]; cluster: boolean; tokens: boolean};
-export type Token = Lifetime & Permissions & {id: string};
+export type Token = Lifetime & Permissions & {id: string; expired: boolean};
 /** `text` is the body, except of a stream. */
 export type Result = {response: Response; text: string};
 
@@ -1286,6 +1286,7 @@ class Turns {
   readonly #timer: ReturnType<typeof setTimeout>;
   readonly #onEnd: () => void;
   #hasEnded = false;
+  #passes = 0;
 
   /** Its creator has the first turn. If a turn lasts for `patienceMs`, all go ahead: its owner may be waiting for one
    * of them, or for a cluster that has failed. */
@@ -1294,15 +1295,20 @@ class Turns {
     this.#onEnd = onEnd;
   }
 
-  /** Returns whether the caller has the turn, which it must then pass on. */
+  /** Returns whether the caller has the turn, which it must then pass on. In a queue that moves, it gives up at its
+   * deadline. */
   async wait(limit: Limit): Promise<boolean> {
-    const {promise, resolve} = Promise.withResolvers<boolean>(), leave = () => {
+    const passes = this.#passes;
+    const {promise, resolve, reject} = Promise.withResolvers<boolean>(), leave = () => {
       this.#waiting.delete(resolve);
       resolve(false);
     };
     this.#waiting.add(resolve);
     const forgetSignal = onAbort(limit.signal, leave);
-    const forgetDeadline = new Limit(limit.lastStart - performance.now()).atEnd(leave);
+    const forgetDeadline = new Limit(limit.lastStart - performance.now()).atEnd(() => {
+      if (this.#passes > passes) reject(new Conflict('the earlier updates of this key have used up the time'));
+      leave();
+    });
     try {
       return await promise;
     } finally {
@@ -1316,6 +1322,7 @@ class Turns {
     const admit = this.#queue.next().value!;
     this.#waiting.delete(admit);
     this.#timer.refresh();
+    this.#passes++;
     admit(true);
   }
 
@@ -1494,7 +1501,8 @@ export class Client {
     try {
       await this.put(key, value, {...limit.rest, lease, ifRevision});
     } catch (error) {
-      if (!(error instanceof LockLost)) throw error; // or it is that of a key with a TTL, which no write can name
+      // Or it is the key's own TTL, which a write can name only after the upgrade from 0.10.
+      if (!(error instanceof LockLost)) throw error;
       this.#setReportedLoss(lease, false); // the program has not seen this error
       const reply = await this.#cluster.request('GET', `/leases/${lease}`, limit.rest);
       const ttlMs = reply.status === 404 ? 0 : 1000 * jsonOf(reply)['remaining_s'];
@@ -1628,8 +1636,8 @@ export class Client {
   async tokens(options: CallOptions = {}): Promise<Token[]> {
     checkOptions(options, ...CALL);
     const listed: Json[] = jsonOf(await this.#cluster.request('GET', '/tokens', options))['tokens'];
-    return listed.map(({id, read, write, cluster, tokens, ...times}) =>
-      ({id, read, write, cluster, tokens, ...lifetimeOf(times)}));
+    return listed.map(({id, read, write, cluster, tokens, expired = false, ...times}) =>
+      ({id, read, write, cluster, tokens, expired, ...lifetimeOf(times)}));
   }
 
   // ---- requests ----

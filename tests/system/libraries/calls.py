@@ -129,10 +129,20 @@ class Keys(Secure):
         self.driver(server, timeout=PATIENCE_S).count("key", 10, 2)
         self.assertEqual([method for method, _ in server.requests], ["GET", "PUT"] * 20)
 
+    def test_update_gives_up_in_a_queue_that_is_too_long(self):
+        def respond(request):
+            if request.command == "PUT":
+                return 200, {"X-Conure-Revision": 1}
+            time.sleep(0.2)
+            return 200, {}, b'{"count":0,"more":false,"revision":1}\n'
+        server = self.server(respond)
+        with self.raises("Conflict", "earlier updates"):
+            self.driver(server, timeout=PATIENCE_S, deadline=4).count("key", 40, 1)
+
     def test_update_keeps_or_replaces_a_ttl(self):
         self.node.shell("put", self.key, "1", "--ttl", "5000s")
         self.assertEqual(self.db.update(self.key, "increment"), "2")
-        self.assertTrue(5000 - PATIENCE_S < self.lease_of(self.key)["ttl_s"] <= 5000)
+        self.assertEqual(self.lease_of(self.key)["ttl_s"], 5000)
         self.db.update(self.key, "keep", ttl=9000.5)
         self.assertEqual(self.lease_of(self.key)["ttl_s"], 9000.5)
 
@@ -233,12 +243,15 @@ class Tokens(Secure):
         user.put(self.key, "1")
         job = listed()["job"]
         self.assertTrue(5000 - PATIENCE_S < job.pop("remaining") <= 5000)
-        self.assertEqual(job, {"read": [], "write": ["app/", "ü/"], "cluster": True, "tokens": False, "ttl": 5000})
+        self.assertEqual(job, {"read": [], "write": ["app/", "ü/"], "cluster": True, "tokens": False, "ttl": 5000,
+                               "expired": False})
         self.assertEqual((listed()["app"]["ttl"], listed()["app"]["remaining"]), (None, None))
         with self.raises("Conflict"):
             admin.create_token("job", read=["app/"])
         with self.raises("TypeError|Error"):
             admin.change_token("job", read="app/")
+        admin.create_token("brief", read=["app/"], ttl=1)
+        wait_for("it has expired", lambda: listed()["brief"]["expired"])
         admin.delete_token("job")
         self.assertNotIn("job", listed())
         for call in admin.delete_token, lambda name: admin.change_token(name, read=["app/"]):

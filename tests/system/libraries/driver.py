@@ -2,6 +2,7 @@
 
 Each gets a line with its "result" or its "error". A watch, a cache and `many` add lines with a "change".
 """
+import concurrent.futures
 import contextlib
 import json
 import pathlib
@@ -73,14 +74,9 @@ class Driver:
         return self.db.update(key, CHANGES[change], **options)
 
     def count(self, key, workers, times):
-        values = []
-        threads = [threading.Thread(target=lambda: values.extend([self.update(key, "increment") for _ in range(times)]))
-                   for _ in range(workers)]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        return values
+        with concurrent.futures.ThreadPoolExecutor(workers) as pool:
+            results = pool.map(lambda _: [self.update(key, "increment") for _ in range(times)], range(workers))
+        return [value for values in results for value in values]
 
     def watch(self, prefix):
         self.changes = self.db.watch(prefix)

@@ -110,6 +110,15 @@ class Python(Secure):
             except KeyError:
                 pass""")
 
+    def test_coroutine_function_is_refused(self):
+        self.assertIn("only AsyncClient", self.run_python("""
+            async def change(old):
+                return "1"
+            try:
+                db.update(key, change)
+            except TypeError as error:
+                print(error)"""))
+
     def test_updates_of_one_key_take_turns(self):
         self.assertEqual(self.run_python("""
             import contextlib

@@ -205,6 +205,28 @@ class Cancellation(Tasks):
 
 
 class Programs(Tasks):
+    def test_callback_that_awaits_a_cancelled_task_has_failed(self):
+        self.check("""
+            async def on_change(cache):
+                (worker := asyncio.create_task(asyncio.sleep(1000))).cancel()
+                await worker
+            errors = asyncio.Queue()
+            async with db.cache(key, on_change, on_error=errors.put_nowait) as cache:
+                await db.put(key, "1")
+                for _ in range(2):
+                    assert "cancelled task" in str(await errors.get())
+                assert cache.snapshot() == {key: "1"}""")
+
+    def test_watch_refuses_a_second_reader(self):
+        self.check("""
+            async with db.watch(key) as watch:
+                await anext(watch)
+                first, second = (asyncio.ensure_future(anext(watch)) for _ in range(2))
+                await asyncio.wait([second])
+                assert "another task" in str(second.exception())
+                await db.put(key, "1")
+                assert await first == {key: "1"}""")
+
     def test_coroutines_as_callbacks(self):
         self.check("""
             async def change(old):
