@@ -54,7 +54,8 @@ def main():
     parser.add_argument("--seconds", type=int, default=2)
     arguments = parser.parse_args()
     subprocess.run(["go", "build", "-o", f"{arguments.build}/tests/bench/counter-loop", "."], check=True,
-                   cwd=pathlib.Path(__file__).parent, env=os.environ | {"GOPATH": "/usr/share/gocode", "GO111MODULE": "off"})
+                   cwd=pathlib.Path(__file__).parent,
+                   env=os.environ | {"GOPATH": "/usr/share/gocode", "GO111MODULE": "off"})
     print("| nodes | requests | per second | CPU µs each | increments are × |\n|--:|---|--:|--:|--:|")
     for nodes in 1, 3:
         with tempfile.TemporaryDirectory(dir=arguments.build) as folder:
