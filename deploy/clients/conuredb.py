@@ -766,7 +766,7 @@ class _Queues:
 
     async def in_turn(self, key: bytes, work: Callable[[], Awaitable[_T]], until: float, patience: float) -> _T:
         """The caller goes ahead if the queue has not moved for `patience` seconds, or at all before `until`: the first
-        caller may be waiting for it, or for a cluster that has failed. In a queue that moves, it gives up at `until`."""
+        caller may be waiting for it, or for a cluster that has failed. Otherwise, it gives up at `until`."""
         if _is_updating.get():  # a nested call would wait for itself, or take two turns in any order
             return await work()
         waiters, waiter, first = collections.deque[_AnyLatch](), self._runtime.Latch(), None
