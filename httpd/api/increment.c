@@ -65,11 +65,14 @@ static void answer(struct request *request, const struct result_record *result)
 static int read_amount(const struct request *request, struct txn_operation *operation,
                        struct problem *problem)
 {
+    static const char allow[] = "GET, HEAD, PUT, DELETE";
     const struct uri_parameter *amount = uri_find(&request->uri, "increment");
     if (!amount) {
-        problem_set(problem, HTTP_METHOD_NOT_ALLOWED,
-                    "use PUT to store a value; POST only adds to a counter, as in increment=1");
-        problem->allow = "GET, HEAD, PUT, DELETE";
+        problem_set(
+            problem, HTTP_METHOD_NOT_ALLOWED,
+            "use PUT to store a value: without the parameter increment, this path allows only %s",
+            allow);
+        problem->allow = allow;
         return HTTP_METHOD_NOT_ALLOWED;
     }
     operation->value = amount->value;
