@@ -39,7 +39,9 @@ class ExpiryTest(EditorTest):
             self.edit(value)
             self.save()
             self.wait_for_value(key, value)
-            self.assertLess(self.node.lease_of(key)["ttl_s"], before["ttl_s"])  # the time does not begin again
+            after = self.node.lease_of(key)
+            self.assertEqual((after["id"], after["ttl_s"]), (before["id"], before["ttl_s"]))
+            self.assertLess(after["remaining_s"], before["remaining_s"])  # the time does not begin again
 
     def remaining(self, key):
         return json.loads(self.node.ask("GET", f"/ttl/{key}"))["remaining_s"]

@@ -338,6 +338,16 @@ const char *access_credentials(const struct request *request)
     return "";
 }
 
+uint64_t access_version(const struct front *)
+{
+    return 0;
+}
+
+const struct access_token *access_token_of(const struct request *)
+{
+    return nullptr;
+}
+
 bool refresh_hold(struct request *request)
 {
     return false;
