@@ -39,10 +39,12 @@
     try {
       const response = await realFetch(target, options);
       const isAnswer = ANSWERS.some(([status, pattern]) => status === response.status && pattern.test(target));
-      const token = sessionStorage.getItem('token'); // the tab may have a new one by now
-      const isOvertaken = response.status === 401 && token && options.headers.Authorization !== `Bearer ${token}`;
-      if (!response.ok && !isAnswer && !isOvertaken)
-        await response.clone().arrayBuffer().finally(() => fail(response.status)); // the page needs it for its message
+      const isOvertaken = () => {
+        const token = sessionStorage.getItem('token'); // the tab may have a new one by now
+        return response.status === 401 && token && options.headers.Authorization !== `Bearer ${token}`;
+      };
+      if (!response.ok && !isAnswer) // the page needs the body for its message, so it sees the status only after that
+        await response.clone().arrayBuffer().finally(() => isOvertaken() || fail(response.status));
       return response;
     } catch (error) {
       if (error.name !== 'AbortError')

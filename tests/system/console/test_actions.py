@@ -42,6 +42,24 @@ window.fetch = async (target, options) => {
   return response;
 };"""
 
+# A poll gets 401 because the first token exists. The page then receives that token before the body of the 401.
+OVERTAKE_POLL = """
+const real = fetch, read = Response.prototype.arrayBuffer, refused = Promise.withResolvers();
+const adopted = new Promise(resolve => setInterval(() => sessionStorage.getItem('token') && resolve(), 10));
+Response.prototype.arrayBuffer = async function() {
+  if (this.status === 401) {
+    refused.resolve();
+    await adopted;
+  }
+  return read.call(this);
+};
+window.fetch = async (target, options) => {
+  const response = await real(target, options);
+  if (options.method === 'POST')
+    await refused.promise;
+  return response;
+};"""
+
 
 class ActionTest(EditorTest):
     @classmethod
@@ -101,6 +119,7 @@ class ClickTest(ActionTest):
             self.browser.resize(1280, 1200)
             self.addCleanup(self.browser.resize, 1280, 800)
             self.open("#/tokens", cluster.nodes[0])
+            self.browser.driver.execute_script(OVERTAKE_POLL)
             self.click_twice("button", "Create the token", 0)
             self.browser.find("main tr", "used in this tab")
             self.browser.find("#secret")
