@@ -105,9 +105,9 @@ access.addEventListener('change', () => {
 
 /* Unsaved edits stay, because they belong to the same client. */
 access.addEventListener('rights', () => {
-    closeView();
-    showView();
-    notify('The permissions of your token have changed.');
+  closeView();
+  showView();
+  notify('The permissions of your token have changed.');
 });
 
 document.getElementById('token').addEventListener('click', () => act(askForToken));

@@ -32,38 +32,29 @@ const common = (some, others) =>
   some.flatMap(one => others.flatMap(other => one.startsWith(other) ? [one] : other.startsWith(one) ? [other] : []));
 
 /** All rights if the node does not tell, as for an etcd user. The page changes only keys that it can also read. */
-async function fetchRights()
-{
-    const {id, read = [ '' ], write = [ '' ], cluster = true, tokens = true} =
-        await getJson('/whoami');
-    return {
-        id,
-        read : outermost(read.map(keyOfText)),
-        write : common(read.map(keyOfText), write.map(keyOfText)),
-        cluster,
-        tokens
-    };
+async function fetchRights() {
+  const {id, read = [''], write = [''], cluster = true, tokens = true} = await getJson('/whoami');
+  return {id, read: outermost(read.map(keyOfText)), write: common(read.map(keyOfText), write.map(keyOfText)), cluster, tokens};
 }
 
 function readRights() {
   if (!known) {
-      known = fetchRights();
-      known.catch(() => { known = null; });
+    known = fetchRights();
+    known.catch(() => { known = null; });
   }
   return known;
 }
 
 /** The frame calls this with each poll. If the token has other rights now, `access` gets the event 'rights'. */
-export async function checkRights()
-{
-    const asked = readRights(), before = await asked;
-    if (before.id === 'none' && !access.token)
-        return;
-    const rights = await fetchRights();
-    if (known !== asked || JSON.stringify(rights) === JSON.stringify(before))
-        return;
-    known = Promise.resolve(rights);
-    access.dispatchEvent(new Event('rights'));
+export async function checkRights() {
+  const asked = readRights(), before = await asked;
+  if (before.id === 'none' && !access.token)
+    return;
+  const rights = await fetchRights();
+  if (known !== asked || JSON.stringify(rights) === JSON.stringify(before))
+    return;
+  known = Promise.resolve(rights);
+  access.dispatchEvent(new Event('rights'));
 }
 
 export const readablePrefixes = async () => (await readRights()).read;

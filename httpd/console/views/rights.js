@@ -13,11 +13,8 @@ export function showRights({read, write, cluster, tokens}) {
   const both = read.filter(prefix => write.includes(prefix));
   const only = (verb, prefixes) => prefixes.filter(prefix => !both.includes(prefix)).map(prefix => [verb, keysText(prefix)]);
   const lines = [
-      ...both.map(prefix => ['read and write ', keysText(prefix)]),
-      ...only('read ', read),
-      ...only('write ', write),
-      cluster && 'add and remove nodes',
-      tokens && 'create, change and delete tokens, including tokens with all permissions',
+    ...both.map(prefix => ['read and write ', keysText(prefix)]), ...only('read ', read), ...only('write ', write),
+    cluster && 'add and remove nodes', tokens && 'create, change and delete tokens, including tokens with all permissions',
   ].filter(Boolean);
   return h('ul', {class: 'allowed'}, lines.length ? lines.map(line => h('li', {}, line)) : h('li', {}, 'none'));
 }
@@ -37,16 +34,11 @@ function prefixesField(id, verb, isAll) {
 
 function problemOf({id, read, write, cluster, tokens}, known) {
   const long = [...read, ...write].find(prefix => new TextEncoder().encode(prefix).length > KEY_MAX);
-  return !ID.test(id)
-             ? 'The name must consist of 1 to 64 ASCII letters, digits, dots, underscores or hyphens.'
-         : known.some(token => token.id === id && !token.expired)
-             ? `There is already a token with the name ${id}.`
-         : !read.length && !write.length && !cluster && !tokens ? 'Choose at least one permission.'
-         : read.length + write.length > PREFIXES_MAX
-             ? `A token can have at most ${PREFIXES_MAX} read and write prefixes in total.`
-         : long
-             ? `This prefix exceeds the key size limit of ${KEY_MAX} bytes: ${long.slice(0, 40)}…`
-             : '';
+  return !ID.test(id) ? 'The name must consist of 1 to 64 ASCII letters, digits, dots, underscores or hyphens.'
+    : known.some(token => token.id === id && !token.expired) ? `There is already a token with the name ${id}.`
+    : !read.length && !write.length && !cluster && !tokens ? 'Choose at least one permission.'
+    : read.length + write.length > PREFIXES_MAX ? `A token can have at most ${PREFIXES_MAX} read and write prefixes in total.`
+    : long ? `This prefix exceeds the key size limit of ${KEY_MAX} bytes: ${long.slice(0, 40)}…` : '';
 }
 
 /* What is allowed, but may not be meant. */
@@ -69,17 +61,10 @@ export function rightsForm(known, submit) {
   const hint = h('p', {class: 'hint', role: 'status'}), problem = h('p', {class: 'problem', role: 'alert'});
   const valueOf = () => ({id: id.value.trim(), read: read.value, write: write.value, cluster: cluster.checked,
                           tokens: tokens.checked});
-  const form = h(
-      'form',
-      {class : 'rights', oninput : () => { hint.textContent = hintOf(valueOf(), known()); }},
-      h('label',
-        {for: 'token-id'
-        },
-        'Name'),
-      id, read.element, write.element, choice(cluster, 'May add and remove nodes'),
-      choice(tokens, 'May create, change and delete tokens, including tokens with all permissions'),
-      choice(isUsed, 'Use the new token in this tab'), hint, problem,
-      h('button', {class : 'primary'}, 'Create the token'));
+  const form = h('form', {class: 'rights', oninput: () => { hint.textContent = hintOf(valueOf(), known()); }},
+    h('label', {for: 'token-id'}, 'Name'), id, read.element, write.element, choice(cluster, 'May add and remove nodes'),
+    choice(tokens, 'May create, change and delete tokens, including tokens with all permissions'),
+    choice(isUsed, 'Use the new token in this tab'), hint, problem, h('button', {class: 'primary'}, 'Create the token'));
   form.addEventListener('submit', event => {
     event.preventDefault();
     problem.textContent = problemOf(valueOf(), known());

@@ -8,7 +8,6 @@ import {every} from '../core/live.js';
 import {checkRights} from '../core/scope.js';
 import {timeText} from '../core/time.js';
 import {plural} from '../core/units.js';
-
 import {fetchCluster, isMember, problemsOf, whyNotCurrent} from './health.js';
 
 const POLL_MS = 2000;

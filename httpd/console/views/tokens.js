@@ -5,7 +5,6 @@ import {change, getJson, postJson, Problem} from '../core/api.js';
 import {act, ask, notify} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {secondsText} from '../core/units.js';
-
 import {rightsForm, showRights} from './rights.js';
 import {action, cell, keepShowing, setText, tableOf} from './rows.js';
 
@@ -80,29 +79,23 @@ const noTokens = () => [
 function showTokens(place, tokens) {
   const rowOf = token => {
     const isUsed = token.id === usedToken();
-    return h('tr', {},
-             h('th', {scope : 'row'}, token.id,
-               isUsed && h('div', {class : 'faint'}, 'used in this tab')),
-             h('td', {}, showRights(token)), cell('Expires'),
-             h('td', {}, action('Delete …', token.id, () => askToDelete(token, tokens))));
+    return h('tr', {}, h('th', {scope: 'row'}, token.id, isUsed && h('div', {class: 'faint'}, 'used in this tab')),
+      h('td', {}, showRights(token)), cell('Expires'), h('td', {}, action('Delete …', token.id, () => askToDelete(token, tokens))));
   };
-  fill(place, tokens.length ? tableOf([ 'Token', 'Permissions', 'Expires' ],
-                                      h('tbody', {}, tokens.map(rowOf)))
-                            : noTokens());
+  fill(place, tokens.length ? tableOf(['Token', 'Permissions', 'Expires'], h('tbody', {}, tokens.map(rowOf))) : noTokens());
 }
 
 /* Only a cluster with a leader knows the remaining time. */
-function expiryText({expired, ttl_s : ttl, remaining_s : remaining})
-{
-    return expired              ? 'has expired'
-           : !ttl               ? 'never'
-           : remaining === null ? 'unknown'
-                                : `in ${secondsText(Math.ceil(remaining))}`;
+function expiryText({expired, ttl_s: ttl, remaining_s: remaining}) {
+  if (expired)
+    return 'has expired';
+  if (!ttl)
+    return 'never';
+  return remaining === null ? 'unknown' : `in ${secondsText(Math.ceil(remaining))}`;
 }
 
 /* The rows stay while only the time passes, so that they keep the focus. */
-const withoutTimes = tokens =>
-    JSON.stringify(tokens, (name, value) => name === 'remaining_s' ? undefined : value);
+const withoutTimes = tokens => JSON.stringify(tokens, (name, value) => name === 'remaining_s' ? undefined : value);
 
 /* A repeated request would fail because the token exists, and nobody would know its secret. */
 function create(token) {
@@ -140,9 +133,8 @@ export function open(place) {
     const before = tokens;
     tokens = next;
     if (withoutTimes(next) !== withoutTimes(before))
-        showTokens(list, tokens);
-    list.querySelectorAll('[data-title=Expires]')
-        .forEach((each, index) => setText(each, expiryText(tokens[index])));
+      showTokens(list, tokens);
+    list.querySelectorAll('[data-title=Expires]').forEach((each, index) => setText(each, expiryText(tokens[index])));
     if (!before || !before.length !== !next.length)
       showForm();
   }
