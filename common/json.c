@@ -1,6 +1,7 @@
 #include "common/json.h"
 
 #include "common/base64.h"
+#include "common/plain.h"
 #include "common/text.h"
 #include "common/utf8.h"
 
@@ -42,33 +43,34 @@ bool json_text_is(const struct json_text *text, const char *expected)
 
 /* ---- strings ---- */
 
-static bool read_hex4(struct json_reader *reader, uint32_t *ret_value)
+static bool read_hex4(struct bytes *text, uint32_t *ret_value)
 {
     uint32_t value = 0;
-    if (reader->end - reader->at < 4)
+    if (text->length < 4)
         return false;
     for (unsigned i = 0; i < 4; i++) {
-        int digit = text_hex_digit(*reader->at++);
+        int digit = text_hex_digit(text->bytes[i]);
         if (digit < 0)
             return false;
         value = value << 4 | (uint32_t)digit;
     }
+    *text = (struct bytes){text->bytes + 4, text->length - 4};
     *ret_value = value;
     return true;
 }
 
 /* Reads the digits after "\u", and a second escape if they are the first half of a surrogate pair
  * (RFC 8259, 7). */
-static bool read_code_point(struct json_reader *reader, uint32_t *ret_value)
+static bool read_code_point(struct bytes *text, uint32_t *ret_value)
 {
     uint32_t high, low;
-    if (!read_hex4(reader, &high) || (high >= 0xdc00 && high < 0xe000))
+    if (!read_hex4(text, &high) || (high >= 0xdc00 && high < 0xe000))
         return false;
     if (high >= 0xd800 && high < 0xdc00) {
-        if (reader->end - reader->at < 6 || reader->at[0] != '\\' || reader->at[1] != 'u')
+        if (!bytes_begin_with(*text, bytes_of_text("\\u")))
             return false;
-        reader->at += 2;
-        if (!read_hex4(reader, &low) || low < 0xdc00 || low >= 0xe000)
+        *text = (struct bytes){text->bytes + 2, text->length - 2};
+        if (!read_hex4(text, &low) || low < 0xdc00 || low >= 0xe000)
             return false;
         high = 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
     }
@@ -76,22 +78,27 @@ static bool read_code_point(struct json_reader *reader, uint32_t *ret_value)
     return true;
 }
 
-static bool read_escape(struct json_reader *reader, uint8_t **into)
+/* Takes nothing at the closing quote, a control character or an invalid escape. */
+ALWAYS_INLINE size_t read_escape(uint8_t **into, const uint8_t *bytes, size_t left, void *)
 {
-    static const char names[] = "\"\\/nrtbf", bytes[] = "\"\\/\n\r\t\b\f";
-    if (reader->at == reader->end)
-        return false;
-    uint8_t name = *reader->at++;
-    const char *found = name ? strchr(names, name) : NULL;
-    if (found) {
-        *(*into)++ = (uint8_t)bytes[found - names];
-        return true;
+    static const uint8_t named[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['n'] = '\n',
+                                       ['r'] = '\r', ['t'] = '\t',  ['b'] = '\b', ['f'] = '\f'};
+    if (bytes[0] == 0x7f) {
+        *(*into)++ = bytes[0];
+        return 1;
     }
+    if (bytes[0] != '\\' || left < 2)
+        return 0;
+    if (named[bytes[1]]) {
+        *(*into)++ = named[bytes[1]];
+        return 2;
+    }
+    struct bytes digits = {bytes + 2, left - 2};
     uint32_t code_point;
-    if (name != 'u' || !read_code_point(reader, &code_point))
-        return false;
+    if (bytes[1] != 'u' || !read_code_point(&digits, &code_point))
+        return 0;
     *into += utf8_encode(code_point, *into); /* never longer than the escape */
-    return true;
+    return left - digits.length;
 }
 
 /* Most strings have no escapes, so all their bytes stay where they are. */
@@ -106,22 +113,17 @@ bool json_read_string(struct json_reader *reader, struct json_text *ret_text)
 {
     if (!json_take(reader, '"'))
         return false;
-    uint8_t *begin = reader->at, *into = plain_end(begin, reader->end);
-    reader->at = into;
-    while (reader->at < reader->end && *reader->at != '"') {
-        uint8_t byte = *reader->at++;
-        if (byte < 0x20)
-            return false;
-        if (byte != '\\')
-            *into++ = byte;
-        else if (!read_escape(reader, &into))
-            return false;
-    }
-    if (reader->at == reader->end)
+    uint8_t *begin = reader->at;
+    reader->at = plain_end(begin, reader->end);
+    struct buffer text = {begin, (size_t)(reader->at - begin), (size_t)(reader->end - begin), true};
+    if (reader->at < reader->end && *reader->at != '"')
+        reader->at += plain_rewrite(&text, reader->at, (size_t)(reader->end - reader->at),
+                                    PLAIN_JSON, read_escape, nullptr);
+    if (reader->at == reader->end || *reader->at != '"')
         return false;
     reader->at++;
-    *ret_text = (struct json_text){begin, (size_t)(into - begin)};
-    return utf8_is_valid(begin, ret_text->length);
+    *ret_text = (struct json_text){begin, text.length};
+    return utf8_is_valid(begin, text.length);
 }
 
 bool json_read_base64(struct json_reader *reader, struct json_text *ret_bytes)

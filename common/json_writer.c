@@ -1,6 +1,8 @@
 /* The launcher uses this file, so it needs only the C library. */
 #include "common/json_writer.h"
 
+#include "common/plain.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,33 +47,21 @@ void json_add_seconds(struct buffer *into, const char *name, uint64_t ms)
 
 /* ---- strings ---- */
 
-static bool is_plain(uint8_t byte)
+ALWAYS_INLINE size_t write_escape(uint8_t **into, const uint8_t *byte, size_t, void *)
 {
-    return byte >= 0x20 && byte != 0x7f && byte != '"' && byte != '\\';
-}
-
-static void emit_escape(struct buffer *into, uint8_t byte)
-{
-    static const char names[] = "\"\\\n\r\t\b\f", escapes[] = "\"\\nrtbf",
-                      hex[] = "0123456789abcdef";
-    const char *name = byte ? strchr(names, byte) : nullptr;
-    if (name)
-        buffer_append(into, (char[]){'\\', escapes[name - names]}, 2);
+    static const char hex[] = "0123456789abcdef";
+    static const char names[0x80] = {['"'] = '"',  ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r',
+                                     ['\t'] = 't', ['\b'] = 'b',  ['\f'] = 'f'};
+    if (names[*byte])
+        *into = mempcpy(*into, (char[]){'\\', names[*byte]}, 2);
     else
-        buffer_append(into, (char[]){'\\', 'u', '0', '0', hex[byte >> 4], hex[byte & 15]}, 6);
+        *into = mempcpy(*into, (char[]){'\\', 'u', '0', '0', hex[*byte >> 4], hex[*byte & 15]}, 6);
+    return 1;
 }
 
 void json_emit_escaped(struct buffer *into, const uint8_t *bytes, size_t length)
 {
-    for (size_t at = 0; at < length;) {
-        size_t end = at;
-        while (end < length && is_plain(bytes[end]))
-            end++;
-        buffer_append(into, bytes + at, end - at);
-        if (end < length)
-            emit_escape(into, bytes[end++]);
-        at = end;
-    }
+    (void)plain_rewrite(into, bytes, length, PLAIN_JSON, write_escape, nullptr);
 }
 
 void json_add_string(struct buffer *into, const char *name, const void *bytes, size_t length)

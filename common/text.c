@@ -1,5 +1,7 @@
 #include "common/text.h"
 
+#include "common/plain.h"
+
 #include <math.h>
 #include <stdckdint.h>
 #include <stdio.h>
@@ -75,32 +77,24 @@ void text_format_time(uint64_t ms_since_1970, char into[32])
 
 /* ---- UTF-8 ---- */
 
-size_t utf8_length(const uint8_t *bytes, size_t left)
+inline size_t utf8_length(const uint8_t *bytes, size_t left)
 {
-    static const struct {
-        uint8_t first_min, first_max, second_min, second_max, length;
-    } forms[] = {
-        {0x00, 0x7f, 0x00, 0x00, 1}, {0xc2, 0xdf, 0x80, 0xbf, 2}, {0xe0, 0xe0, 0xa0, 0xbf, 3},
-        {0xe1, 0xec, 0x80, 0xbf, 3}, {0xed, 0xed, 0x80, 0x9f, 3}, {0xee, 0xef, 0x80, 0xbf, 3},
-        {0xf0, 0xf0, 0x90, 0xbf, 4}, {0xf1, 0xf3, 0x80, 0xbf, 4}, {0xf4, 0xf4, 0x80, 0x8f, 4},
-    };
-    for (size_t i = 0; i < sizeof(forms) / sizeof(*forms); i++) {
-        if (bytes[0] < forms[i].first_min || bytes[0] > forms[i].first_max)
-            continue;
-        if (left < forms[i].length)
+    uint8_t first = bytes[0];
+    if (first < 0x80)
+        return 1;
+    size_t length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+    uint8_t second_min = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
+    uint8_t second_max = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
+    if (first < 0xc2 || first > 0xf4 || left < length || bytes[1] < second_min ||
+        bytes[1] > second_max)
+        return 0;
+    for (size_t i = 2; i < length; i++)
+        if (bytes[i] < 0x80 || bytes[i] > 0xbf)
             return 0;
-        for (size_t j = 1; j < forms[i].length; j++) {
-            uint8_t low = j == 1 ? forms[i].second_min : 0x80;
-            uint8_t high = j == 1 ? forms[i].second_max : 0xbf;
-            if (bytes[j] < low || bytes[j] > high)
-                return 0;
-        }
-        return forms[i].length;
-    }
-    return 0;
+    return length;
 }
 
-unsigned utf8_terminal_control(const uint8_t *bytes, size_t left)
+inline unsigned utf8_terminal_control(const uint8_t *bytes, size_t left)
 {
     if (bytes[0] == 0xc2 && utf8_length(bytes, left))
         return bytes[1] < 0xa0 ? bytes[1] : 0;
@@ -110,30 +104,38 @@ unsigned utf8_terminal_control(const uint8_t *bytes, size_t left)
     return (point >= 0x202a && point <= 0x202e) || (point >= 0x2066 && point <= 0x2069) ? point : 0;
 }
 
-static bool must_escape(const uint8_t *bytes, size_t length, int fd)
+struct escaping {
+    bool keep_lines;
+    int fd;
+};
+
+ALWAYS_INLINE bool must_escape(const uint8_t *bytes, size_t length, const struct escaping *how)
 {
+    if (length == 1)
+        return !how->keep_lines || (bytes[0] != '\n' && bytes[0] != '\t');
     unsigned control = utf8_terminal_control(bytes, length);
-    return bytes[0] < 0x20 || bytes[0] == 0x7f ||
-           (control && (control < 0xa0 || fd < 0 || isatty(fd)));
+    return control && (control < 0xa0 || how->fd < 0 || isatty(how->fd));
+}
+
+/* An escape takes one byte. The rest of its character is invalid by itself, so it is also escaped. */
+ALWAYS_INLINE size_t write_character(uint8_t **into, const uint8_t *bytes, size_t left, void *how)
+{
+    static const char hex[] = "0123456789abcdef";
+    size_t length = utf8_length(bytes, left);
+    if (!length || must_escape(bytes, length, how)) {
+        *into = mempcpy(*into, (char[]){'\\', 'x', hex[*bytes >> 4], hex[*bytes & 15]}, 4);
+        return 1;
+    }
+    memcpy(*into, bytes, 4);
+    *into += length;
+    return length;
 }
 
 void text_append_escaped(struct buffer *into, const void *bytes, size_t length, bool keep_lines,
                          int fd)
 {
-    static const char digits[] = "0123456789abcdef";
-    const uint8_t *at = bytes, *end = at + length;
-    while (at < end) {
-        size_t taken = utf8_length(at, (size_t)(end - at));
-        bool kept = keep_lines && (*at == '\n' || *at == '\t');
-        if (kept || (taken > 0 && !must_escape(at, taken, fd))) {
-            buffer_append(into, at, taken);
-        } else {
-            taken = taken ? taken : 1;
-            for (size_t i = 0; i < taken; i++)
-                buffer_append(into, (char[]){'\\', 'x', digits[at[i] >> 4], digits[at[i] & 15]}, 4);
-        }
-        at += taken;
-    }
+    struct escaping how = {keep_lines, fd};
+    (void)plain_rewrite(into, bytes, length, PLAIN_ASCII, write_character, &how);
 }
 
 struct size_text size_text(double bytes, bool with_sign)

@@ -24,7 +24,7 @@ static void append_hex(struct buffer *into, unsigned char byte)
 {
     static const char digits[] = "0123456789abcdef";
     char pair[2] = {digits[byte >> 4], digits[byte & 15]};
-    buffer_append(into, pair, sizeof(pair));
+    memcpy(buffer_extend(into, sizeof(pair)), pair, sizeof(pair));
 }
 
 void display_append_escaped_for(int fd, const char *bytes, size_t length, bool keep_lines,
@@ -41,14 +41,19 @@ void display_append_escaped(const char *bytes, size_t length, bool keep_lines, s
 void display_escape_json(struct buffer *json)
 {
     struct buffer escaped = {0};
-    for (size_t at = 0; at < json->length;) {
-        unsigned control = utf8_terminal_control(json->bytes + at, json->length - at);
-        if (control)
-            buffer_printf(&escaped, "\\u%04x", control);
-        else
-            buffer_append(&escaped, json->bytes + at, 1);
-        at += control ? utf8_length(json->bytes + at, json->length - at) : 1;
+    size_t copied = 0;
+    for (size_t at = 0; at < json->length; at++) {
+        const uint8_t *next = json->bytes + at;
+        unsigned control = *next < 0x80 ? 0 : utf8_terminal_control(next, json->length - at);
+        if (!control)
+            continue;
+        buffer_append(&escaped, json->bytes + copied, at - copied);
+        buffer_printf(&escaped, "\\u%04x", control);
+        copied = at + utf8_length(next, json->length - at);
     }
+    if (!copied)
+        return;
+    buffer_append(&escaped, json->bytes + copied, json->length - copied);
     buffer_free(json);
     *json = escaped;
 }

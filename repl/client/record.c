@@ -1,6 +1,5 @@
 #include "repl/client/record.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define AUTHOR_COLUMNS 15u /* with the tab that follows, two tab stops */
@@ -9,11 +8,13 @@
 static bool read_text(struct json_reader *reader, const struct json_text *name, const char *wanted,
                       struct json_text *into, bool *ret_read)
 {
-    char coded[32];
-    snprintf(coded, sizeof(coded), "%s_base64", wanted);
-    if (json_text_is(name, wanted))
+    size_t length = strlen(wanted);
+    if (name->length < length || memcmp(name->bytes, wanted, length) != 0)
+        return false;
+    struct json_text suffix = {name->bytes + length, name->length - length};
+    if (!suffix.length)
         *ret_read = json_read_string(reader, into);
-    else if (json_text_is(name, coded))
+    else if (json_text_is(&suffix, "_base64"))
         *ret_read = json_read_base64(reader, into);
     else
         return false;

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistr.h>
 
 static char room[4096];
 
@@ -257,6 +258,97 @@ START_TEST(test_json_names_are_always_text)
 }
 END_TEST
 
+/* The buffer has no spare memory, so a sanitizer notices a read beyond its end. */
+static struct buffer surrounded(size_t before, const char *middle, size_t after)
+{
+    size_t length = before + strlen(middle) + after;
+    struct buffer text = {memset(memory_new(length), 'a', length), length, length, false};
+    memcpy(text.bytes + before, middle, length - before - after);
+    return text;
+}
+
+static void expect_surrounded(struct bytes text, size_t before, const char *middle, size_t after)
+{
+    struct buffer expected = surrounded(before, middle, after);
+    if (bytes_compare(text, buffer_bytes(&expected)))
+        ck_abort_msg("%s is wrong between %zu and %zu bytes", middle, before, after);
+    buffer_free(&expected);
+}
+
+static const struct {
+    const char *text, *json, *shown;
+} escapes[] = {
+    {"\"\\\n", "\\\"\\\\\\n", "\"\\\\x0a"},
+    {"\x1f \x7f~", "\\u001f \\u007f~", "\\x1f \\x7f~"},
+    {"\u00e9\u4e16\U0001f600", "\u00e9\u4e16\U0001f600", "\u00e9\u4e16\U0001f600"},
+    {"\xc2\x9b\xe2\x81\xa9", "\xc2\x9b\xe2\x81\xa9", "\\xc2\\x9b\\xe2\\x81\\xa9"},
+    {"\xe4\xb8", nullptr, "\\xe4\\xb8"},
+};
+
+static void expect_escaped(unsigned row, size_t before, size_t after)
+{
+    struct buffer text = surrounded(before, escapes[row].text, after), escaped = {};
+    text_append_escaped(&escaped, text.bytes, text.length, false, -1);
+    expect_surrounded(buffer_bytes(&escaped), before, escapes[row].shown, after);
+    ck_assert(utf8_is_valid(text.bytes, text.length) == (escapes[row].json != nullptr));
+    if (escapes[row].json) {
+        struct json_text read;
+        escaped.length = 0;
+        json_add_string(&escaped, JSON_ALONE, text.bytes, text.length);
+        expect_surrounded((struct bytes){escaped.bytes + 1, escaped.length - 2}, before,
+                          escapes[row].json, after);
+        struct json_reader reader = json_reader_of((char *)escaped.bytes, escaped.length);
+        ck_assert(json_read_string(&reader, &read) && json_finished(&reader));
+        expect_surrounded((struct bytes){read.bytes, read.length}, before, escapes[row].text,
+                          after);
+    }
+    buffer_free(&text);
+    buffer_free(&escaped);
+}
+
+START_TEST(test_escapes_at_each_place_of_a_window)
+{
+    for (unsigned row = 0; row < sizeof(escapes) / sizeof(*escapes); row++)
+        for (size_t before = 0; before < 140; before++)
+            for (size_t after = 0; after < 140; after = 2 * after + 1)
+                expect_escaped(row, before, after);
+}
+END_TEST
+
+START_TEST(test_json_string_of_escapes_is_decoded_in_place)
+{
+    struct buffer json = {}, expected = {};
+    struct json_text read;
+    buffer_printf(&json, "\"");
+    for (int i = 0; i < 100; i++) {
+        buffer_printf(&json, "\\ud83d\\ude00\x7f\\/%*s", i, "");
+        buffer_printf(&expected, "\U0001f600\x7f/%*s", i, "");
+    }
+    buffer_printf(&json, "\",\"next\"");
+    struct json_reader reader = json_reader_of((char *)json.bytes, json.length);
+    ck_assert(json_read_string(&reader, &read));
+    ck_assert(!bytes_compare((struct bytes){read.bytes, read.length}, buffer_bytes(&expected)));
+    ck_assert(json_take(&reader, ',') && json_read_string(&reader, &read) &&
+              json_text_is(&read, "next"));
+    buffer_free(&json);
+    buffer_free(&expected);
+}
+END_TEST
+
+START_TEST(test_utf8_lengths_are_those_of_libunistring)
+{
+    static const uint8_t later[] = {0x7f, 0x80, 0xbf, 0xc0};
+    for (unsigned i = 0; i < 1 << 22; i++) {
+        uint8_t bytes[] = {(uint8_t)i, (uint8_t)(i >> 8), later[i >> 16 & 3], later[i >> 18 & 3]};
+        size_t left = (i >> 20) + 1;
+        ucs4_t point;
+        int expected = u8_mbtoucr(&point, bytes, left);
+        if (utf8_length(bytes, left) != (size_t)(expected < 0 ? 0 : expected))
+            ck_abort_msg("case %x", i);
+    }
+}
+END_TEST
+
 START_TEST(test_text_base64)
 {
     for (unsigned i = 0; i < sizeof(base64_texts) / sizeof(*base64_texts); i++) {
@@ -319,5 +411,8 @@ END_TEST
 UNIT_MAIN("json", test_json_strings_are_decoded_to_their_bytes, test_json_numbers_are_integers,
           test_json_any_value_is_skipped, test_json_written_bytes_are_read_back,
           test_json_writer_places_commas_and_quotes, test_json_writer_keeps_all_digits,
-          test_json_names_are_always_text, test_text_base64, test_text_durations_are_short,
-          test_text_numbers_are_those_of_printf, test_text_times_are_in_utc)
+          test_json_names_are_always_text, test_escapes_at_each_place_of_a_window,
+          test_json_string_of_escapes_is_decoded_in_place,
+          test_utf8_lengths_are_those_of_libunistring, test_text_base64,
+          test_text_durations_are_short, test_text_numbers_are_those_of_printf,
+          test_text_times_are_in_utc)
