@@ -5,7 +5,7 @@ import estimate
 import method
 from method import Row, Run
 from report import number
-from tables import cells, lead, rows_of, table
+from tables import CPU_TITLE, cells, cpu, lead, rows_of, table
 
 
 def estimated_rows(run: Run) -> list[Row]:
@@ -62,7 +62,8 @@ def stages(run: Run) -> str:
 
 def throughput(run: Run) -> str:
     return by_link("Measured throughput:", [row for row in measured_rows(run) if method.ALONE not in row["workload"]],
-                   ["ConureDB, requests/s", "ratio"], lambda row: [cells(row, "per_second")[0], lead(row)])
+                   ["ConureDB, requests/s", "ratio", CPU_TITLE],
+                   lambda row: [cells(row, "per_second")[0], lead(row), cpu(row)])
 
 
 def single_client(run: Run) -> str:

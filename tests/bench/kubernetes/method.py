@@ -70,6 +70,11 @@ def ratios(row: Row, peer: str = "etcd", figure: str = "per_second") -> list[flo
     return [a / b for a, b in zip(ours, theirs)]
 
 
+def cpu_ratio(row: Row) -> float:
+    """The servers' CPU time per request, divided by etcd's. Unlike the throughput, it leaves out the client."""
+    return statistics.median(ratios(row, figure="cpu_us"))
+
+
 def failures(run: Run) -> Iterator[str]:
     about = run["about"]
     for setup in about["options"]["setups"]:

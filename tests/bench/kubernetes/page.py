@@ -2,7 +2,7 @@
 import pathlib
 import re
 import statistics
-from typing import Iterator
+from typing import Callable, Iterator
 
 import chart
 import large_tables
@@ -10,7 +10,7 @@ import method
 import verdict
 from method import Row, Run
 from report import cell, number
-from tables import STORES, cells, lead, median, ratio, rows_of, table
+from tables import CPU_TITLE, STORES, cells, cpu, lead, median, ratio, rows_of, table
 
 PAGE, CHART, README = "deploy/docs/performance.md", "deploy/docs/kubernetes.svg", "README.md"
 TABLES, DATA = "tests/bench/RESULTS.md", "tests/bench/kubernetes/results.json"
@@ -33,9 +33,10 @@ def title(row: Row) -> str:
 
 
 def warm_table(rows: list[Row]) -> str:
-    head = ["workload", "ConureDB, requests/s", "etcd, requests/s", "ratio", "ConureDB, p99 in ms", "etcd, p99 in ms"]
+    head = ["workload", "ConureDB, requests/s", "etcd, requests/s", "ratio", CPU_TITLE, "ConureDB, p99 in ms",
+            "etcd, p99 in ms"]
     return table(f"{title(rows[0])}:", head, [
-        [row["workload"], *cells(row, "per_second"), lead(row), *cells(row, "p99_ms")] for row in rows])
+        [row["workload"], *cells(row, "per_second"), lead(row), cpu(row), *cells(row, "p99_ms")] for row in rows])
 
 
 def phase_figures(run: Run, setup: str) -> list[tuple[Row, str, str]]:
@@ -83,17 +84,20 @@ def losses(run: Run) -> Iterator[list[str]]:
             yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
 
 
-def typical_ratios(run: Run) -> list[float]:
+def typical(run: Run, ratio_of: Callable[[Row], float]) -> list[float]:
     """For each setup of WARM, the median of its workloads."""
-    return [statistics.median(map(ratio, rows_of(run, setup))) for setup in WARM]
+    return [statistics.median(map(ratio_of, rows_of(run, setup))) for setup in WARM]
 
 
 def medians(run: Run) -> str:
-    cluster, small = map(number, typical_ratios(run))
-    lowest = number(min(map(ratio, rows_of(run, *WARM) + large_tables.measured_rows(run))))
-    return (f"In the median workload, ConureDB reaches {cluster} times etcd's throughput with three nodes, and {small} "
-            f"times with one node.\nThe lowest ratio of any measured workload, including those with large requests, "
-            f"is {lowest}.")
+    cluster, small = map(number, typical(run, ratio))
+    cluster_cpu, small_cpu = map(number, typical(run, method.cpu_ratio))
+    rows = rows_of(run, *WARM) + large_tables.measured_rows(run)
+    return (f"With three nodes, ConureDB reaches {cluster} times etcd's throughput in the median workload, and its "
+            f"servers need {cluster_cpu} of etcd's CPU time per request.\nWith one node, the ratios are {small} and "
+            f"{small_cpu}. Among all measured workloads, including those with large requests, the lowest ratio of "
+            f"throughput is {number(min(map(ratio, rows)))}, and the highest ratio of CPU time is "
+            f"{number(max(map(method.cpu_ratio, rows)))}.")
 
 
 def summary(run: Run) -> str:
@@ -101,9 +105,11 @@ def summary(run: Run) -> str:
     about = run["about"]
     large = about.get("later", {}).get("large", about)
     against = f" against etcd {large['etcd']}" * (large["etcd"] != about["etcd"])
-    speed = verdict.speed(statistics.geometric_mean(typical_ratios(run)))
+    speed = verdict.speed(statistics.geometric_mean(typical(run, ratio)))
+    share = statistics.geometric_mean(typical(run, method.cpu_ratio))
     return (f"In [benchmarks with Kubernetes' requests]({PAGE}) on {about['machine'].split(' (')[0]}, ConureDB is "
-            f"{speed} etcd {about['etcd']}.{verdict.measured(run)}\n"
+            f"{speed} etcd {about['etcd']}, and needs {share:.0%} of its CPU time per request."
+            f"{verdict.measured(run)}\n"
             f"{verdict.estimated(run)}, according to an [estimate from CPU time]({PAGE}#large-machines){against}.")
 
 
@@ -121,7 +127,7 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
                f"Each workload runs for {options['rounds']} rounds of at least {options['seconds']:g} s. The workloads "
                f"for large machines run for {options['large_rounds']} rounds of {options['large_seconds']:g} s, and "
                f"the reboot for {options['cold_rounds']} rounds.\n`{DATA}` records every round.",
-        "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
+        "chart": f"![Throughput and CPU time relative to etcd]({pathlib.Path(CHART).name})",
         "medians": medians(run),
         "relist": relist_table(rows_of(run, "relist")),
         "estimate": large_tables.ratios(run),

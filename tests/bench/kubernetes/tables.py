@@ -3,9 +3,10 @@ import statistics
 
 import method
 from method import Row, Run
-from report import cell
+from report import cell, number
 
 STORES = ("conure", "etcd")
+CPU_TITLE = "CPU ratio<br>µs per request"
 
 
 def rows_of(run: Run, *setups: str) -> list[Row]:
@@ -27,6 +28,11 @@ def cells(row: Row, name: str) -> list[str]:
 
 def lead(row: Row) -> str:
     return "**" + cell(method.ratios(row)).replace(" ", "**<br>")
+
+
+def cpu(row: Row) -> str:
+    return f"**{number(method.cpu_ratio(row))}**<br>" + " / ".join(number(median(row, store, "cpu_us"))
+                                                                   for store in STORES)
 
 
 def table(caption: str, head: list[str], lines: list[list[str]]) -> str:

@@ -174,14 +174,15 @@ class Writer(unittest.TestCase):
     def test_figures(self):
         self.assertEqual(page.publish(self.made_up, self.root), [])
         files = self.files()
-        for text in ("| get | 300<br>(90.0–5,000) | 100<br>(100–200) | **3.00**<br>(0.90–50.0) | 2.00<br>",
+        for text in ("| get | 300<br>(90.0–5,000) | 100<br>(100–200) | **3.00**<br>(0.90–50.0) | **0.07**<br>2.00 / 30.0 |",
                      "| cold: p99 of updates, ms | 2.00 (2.00–2.00) | 30.0 (30.0–30.0) |",
                      "| get (3 nodes, TLS, 20,000 objects): requests per second | 1 of 5 | 300 | 100 |\n"
                      "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
                      "| get; 1 connection: requests per second | 5 of 5 | 50.0 | 100 |\n\n<!-- end losses"):
             self.assertIn(text, files[page.TABLES])
-        self.assertIn("on 2 cores, ConureDB is about 2.4 times as fast as etcd 3.5.", files[page.README])
-        self.assertRegex(files[page.PAGE], r"3.00 times .* three nodes, and 2.00 times with one node.\n.* is 0.40\.")
+        self.assertIn("on 2 cores, ConureDB is about 2.4 times as fast as etcd 3.5, and needs 7% of its CPU time",
+                      files[page.README])
+        self.assertRegex(files[page.PAGE], r"3.00 times .* 0.07 of .*\n.* are 2.00 and 0.07\. .* is 0.40, .* is 0.07\.")
         self.assertEqual(json.loads(files[page.DATA])["rows"], self.made_up["rows"])
         page.publish(self.made_up, self.root)
         self.assertEqual(self.files(), files)
@@ -191,6 +192,9 @@ class Writer(unittest.TestCase):
         get["cpu_us"], idle["pss_mib"], writing["daily_gb"] = [15, 15, 60, 6, 15], [40] * 5, [8, 8, 8, 31, 32]
         self.made_up["rows"].append(file_row("100 bytes, 90% deleted", conure=40, short=3, etcd=4))
         texts = page.render(self.made_up, self.root)
+        self.assertIn("(0.90–50.0) | **0.50**<br>15.0 / 30.0 |", texts[page.TABLES])
+        self.assertIn("the highest ratio of CPU time is 0.50.", texts[page.PAGE])
+        self.assertIn(">0.50</text>", texts[page.CHART])
         lines = (texts[page.PAGE] + texts[page.TABLES]).splitlines()
         for line in ("| idle: memory, MiB | 40.0 (40.0–40.0) | 30.0 (30.0–30.0) |",
                      "| 100 bytes, 90% deleted | 3.00 | 4.00 | 40.0 (10.0×) | 3.00 (0.75×) |",
