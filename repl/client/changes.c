@@ -66,10 +66,10 @@ static bool on_event(void *context, struct event *event)
             return false;
         record.is_deleted = !strcmp(event->type, "delete");
         progress_count("changes read", ++reader->count, 0);
-        reader->changes->on_change(reader->changes->context, &record);
+        reader->is_complete = !reader->changes->on_change(reader->changes->context, &record);
     }
     /* An id with a dot is within a transaction. */
-    reader->is_complete =
+    reader->is_complete |=
         !strchr(event->id, '.') && strtoull(event->id, NULL, 10) >= reader->changes->until;
     return !reader->is_complete;
 }
@@ -88,6 +88,9 @@ int changes_read(const struct changes *changes, uint64_t *ret_oldest)
         return EXIT_CODE_OK;
     snprintf(query, sizeof(query), "&from=%" PRIu64 "&until=%" PRIu64 "%s", changes->after + 1,
              changes->until, changes->query);
+    if (changes->skip)
+        snprintf(events.header, sizeof(events.header), EVENT_ID_HEADER "%" PRIu64 ".%" PRIu64,
+                 changes->after + 1, changes->skip);
     struct client_request request = {.method = "GET",
                                      .path = changes->is_key ? "/watch?key=" : "/watch?prefix=",
                                      .operand = changes->prefix,

@@ -16,9 +16,10 @@ struct changes {
     struct word prefix;
     bool is_key; /* longer keys are left out */
     uint64_t after, until;
+    uint64_t skip;     /* so many changes of the first revision, whatever their keys are */
     const char *query; /* further parameters of GET /watch */
-    /* Gets each change once, also if another server has to continue. */
-    void (*on_change)(void *context, const struct record *change);
+    /* Gets each change once, also if another server has to continue. Returns whether to read on. */
+    bool (*on_change)(void *context, const struct record *change);
     void *context;
 };
 int changes_read(const struct changes *changes, uint64_t *ret_oldest);

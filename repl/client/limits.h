@@ -158,7 +158,9 @@ constexpr unsigned REPL_IMPORT_DEPTH_MAX = LIMIT_KEY_BYTES_CAP / 2;
 /* log --prefix: the changes that it shows without --since or --limit, and the revisions that it reads
  * first. If they have too few changes, it reads more. */
 #define REPL_LOG_CHANGES_DEFAULT 40u
-#define REPL_LOG_FIRST_REVISIONS 1024u
+#define REPL_LOG_FIRST_REVISIONS 4u
+/* A response is crowded if it has so many more changes than are shown. log then asks for fewer. */
+constexpr unsigned REPL_LOG_SURPLUS_CHANGES = 1024;
 
 /* Older lines of the history are deleted, and longer lines are not stored. */
 #define REPL_HISTORY_LINES_MAX 1000

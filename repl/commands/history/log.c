@@ -1,5 +1,5 @@
 /* The server sends the oldest version of a key, or the oldest change of a prefix, first. The log keeps
- * the last ones, and prints them in the opposite order. */
+ * the last ones of each response, and prints them in the opposite order. */
 #include "repl/commands/history/log.h"
 
 #include "common/config/moment.h"
@@ -11,14 +11,18 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct log {
     const struct invocation *invocation;
     struct buffer *versions; /* what is printed for version i is at i % versions_max */
     uint64_t versions_max, count;
+    struct buffer text;     /* the newest version first */
+    uint64_t total;         /* versions in the responses that the text was made from */
     uint64_t newest;        /* the revision of the last version */
     struct pattern pattern; /* for the changes of many keys */
     bool is_complete, is_malformed;
+    bool takes_all; /* of a response, however many changes it has */
 };
 
 /* The length of the text that is shown of a long value. */
@@ -104,16 +108,14 @@ static bool log_on_line(void *context, char *line, size_t length)
     return !log->is_malformed;
 }
 
-/* Prints the newest version first. */
-static int log_print(const struct log *log)
+/* The versions of the response must be older than those in the text. */
+static void log_keep_response(struct log *log)
 {
-    struct buffer text = {0};
-    uint64_t count = log->count < log->versions_max ? log->count : log->versions_max;
-    for (uint64_t i = 1; i <= count; i++) {
+    for (uint64_t i = 1; i <= log->count && log->total + i <= log->versions_max; i++) {
         const struct buffer *version = &log->versions[(log->count - i) % log->versions_max];
-        buffer_append(&text, version->bytes, version->length);
+        buffer_append(&log->text, version->bytes, version->length);
     }
-    return print_result(log->invocation, &text);
+    log->total += log->count;
 }
 
 static int log_request(struct log *log)
@@ -139,6 +141,7 @@ static int log_request(struct log *log)
                         ? "; for many keys, \"log PATTERN --glob\" lists the changes, and \"revert "
                           "PATTERN --deleted --at MOMENT\" undoes deletions"
                         : "");
+    log_keep_response(log);
     return exit_code;
 }
 
@@ -153,6 +156,7 @@ static void log_close(struct log *log)
     for (uint64_t i = 0; i < log->versions_max; i++)
         buffer_free(&log->versions[i]);
     free(log->versions);
+    buffer_free(&log->text);
 }
 
 int log_find_newest(const struct invocation *invocation, uint64_t *ret_revision)
@@ -175,14 +179,19 @@ static void append_text_or_null(const char *name, const struct json_text *text, 
         JSON_ADD(into, name, nullptr);
 }
 
-static void log_on_change(void *context, const struct record *record)
+static bool is_crowded(const struct log *log)
+{
+    return !log->takes_all && log->count > log->versions_max + REPL_LOG_SURPLUS_CHANGES;
+}
+
+static bool log_on_change(void *context, const struct record *record)
 {
     struct log *log = context;
     const struct options *options = log->invocation->options;
     struct buffer text = {0};
     if (!pattern_matches(&log->pattern, record_key(record)) ||
         !record_is_by(record, options->author) || (options->deleted && !record->is_deleted))
-        return;
+        return true;
     if (options->json) { /* like a version, without its value */
         json_begin_object(&text, JSON_ALONE);
         json_add_bytes(&text, "key", record->key.bytes, record->key.length);
@@ -202,30 +211,78 @@ static void log_on_change(void *context, const struct record *record)
         record_append(record, options->format, &text);
     }
     log_add(log, &text);
+    return !is_crowded(log);
 }
 
-/* Reads ever more of the revisions after `since`, until it has more changes than it shows. So recent
- * changes do not need the whole history. A search cannot begin among the revisions that a restore has
- * skipped, but a wider one can pass them. If the history begins after `since`, the search ends and
- * sets *ret_oldest, unless that is nullptr. */
+static int log_read(struct log *log, const struct changes *changes, bool takes_all,
+                    uint64_t *ret_oldest)
+{
+    log->count = 0;
+    log->takes_all = takes_all;
+    return changes_read(changes, ret_oldest);
+}
+
+/* The first revision is crowded by itself, as after a range delete. Searches how many of its changes
+ * can be skipped. */
+static int log_read_end(struct log *log, struct changes changes, uint64_t *ret_oldest)
+{
+    for (uint64_t too_few = 0, too_many = UINT32_MAX;;) {
+        bool is_last = too_many - too_few <= REPL_LOG_SURPLUS_CHANGES;
+        changes.skip =
+            is_last ? too_few
+                    : MIN((too_few + too_many) / 2, 4 * (too_few + REPL_LOG_SURPLUS_CHANGES));
+        int exit_code = log_read(log, &changes, is_last, ret_oldest);
+        if (exit_code || *ret_oldest || is_last)
+            return exit_code;
+        if (is_crowded(log))
+            too_few = changes.skip;
+        else if (log->count <= log->versions_max)
+            too_many = changes.skip;
+        else
+            return EXIT_CODE_OK;
+    }
+}
+
+/* Reads the revisions after `since` in parts, the newest part first, until it has more changes than it
+ * shows. The parts grow until one is crowded, and then the search bisects that one. A part cannot begin
+ * among the revisions that a restore has skipped, but a wider one can pass them. If the history begins
+ * after `since`, the search ends and sets *ret_oldest, unless that is nullptr. */
 static int log_search(struct log *log, struct changes *changes, uint64_t since,
                       uint64_t *ret_oldest)
 {
-    for (uint64_t revisions = REPL_LOG_FIRST_REVISIONS;; revisions *= 8) {
+    uint64_t next = changes->until; /* the next part must begin earlier */
+    uint64_t crowded = UINT64_MAX;  /* where the last crowded part began */
+    for (uint64_t revisions = REPL_LOG_FIRST_REVISIONS;;) {
         uint64_t oldest;
-        bool is_all = since >= changes->until || changes->until - since <= revisions;
-        changes->after = is_all ? since : changes->until - revisions;
-        log->count = 0;
-        int exit_code = changes_read(changes, &oldest);
-        if (exit_code || (!oldest && (is_all || log->count > log->versions_max)))
+        bool is_bisecting = crowded < next;
+        changes->after = is_bisecting               ? crowded + (next - crowded) / 2
+                         : next > since + revisions ? next - revisions
+                                                    : since;
+        int exit_code = log_read(log, changes, false, &oldest);
+        if (!exit_code && is_crowded(log) && next - changes->after == 1)
+            exit_code = log_read_end(log, *changes, &oldest);
+        if (exit_code)
             return exit_code;
-        if (oldest && is_all && ret_oldest) {
+        if (is_crowded(log)) {
+            crowded = changes->after;
+            continue;
+        }
+        next = changes->after;
+        if (!oldest) {
+            log_keep_response(log);
+            changes->until = next;
+            if (next == since || log->total > log->versions_max)
+                return EXIT_CODE_OK;
+        }
+        if (next > since) {
+            revisions = MIN(16 * revisions, next);
+        } else if (ret_oldest) {
             *ret_oldest = oldest;
             return EXIT_CODE_OK;
-        }
-        if (oldest && is_all) { /* the changes of that revision may be available, too */
-            since = oldest - 1 > changes->after ? oldest - 1 : changes->after + 1;
-            revisions /= 8;
+        } else { /* the changes of that revision may be available, too */
+            since = MAX(oldest - 1, since + 1);
+            next = changes->until;
+            crowded = UINT64_MAX;
         }
     }
 }
@@ -261,7 +318,7 @@ static int log_request_changes(struct log *log)
                          "; to list what it has, use --limit N instead of --since",
                          oldest);
     buffer_free(&prefix);
-    if (!exit_code && !log->count)
+    if (!exit_code && !log->total)
         return FAIL(invocation, EXIT_NOT_FOUND,
                     "the history has no such change after revision %" PRIu64 "%s%s%s",
                     changes.after, log->pattern.is_glob ? "" : "; for a pattern with *, use --glob",
@@ -286,14 +343,14 @@ int command_log(const struct invocation *invocation)
         return FAIL(invocation, EXIT_CODE_USAGE, "--since needs --prefix or --glob");
     log_open(&log, invocation, limit < REPL_LOG_VERSIONS_MAX ? limit : REPL_LOG_VERSIONS_MAX);
     int exit_code = has_many ? log_request_changes(&log) : log_request(&log);
-    bool is_cut = has_many && log.count > log.versions_max && options->limit != log.versions_max;
+    bool is_cut = has_many && log.total > log.versions_max && options->limit != log.versions_max;
     if (!exit_code && is_cut && limit >= REPL_LOG_VERSIONS_MAX)
         exit_code = FAIL(invocation, EXIT_CODE_FAILURE,
                          "there are more than %" PRIu64 " changes: name fewer keys, or filter with "
                          "--deleted or --author; --limit %" PRIu64 " shows only the newest",
                          log.versions_max, log.versions_max);
     if (!exit_code)
-        exit_code = log_print(&log);
+        exit_code = print_result(invocation, &log.text);
     if (!exit_code && is_cut)
         (void)FAIL(invocation, EXIT_CODE_OK,
                    "there are older changes than these %" PRIu64 ": use --since or --limit",

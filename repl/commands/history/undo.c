@@ -136,14 +136,14 @@ static bool is_back(struct undo_key *key, const struct record *record)
            !bytes_compare(buffer_bytes(&key->left), record_value(record));
 }
 
-static void on_change(void *context, const struct record *record)
+static bool on_change(void *context, const struct record *record)
 {
     struct replay *replay = context;
     const struct options *options = replay->undo->invocation->options;
     for (unsigned i = 0; i <= replay->pattern; i++)
         if (pattern_matches(&replay->undo->patterns[i], record_key(record)) !=
             (i == replay->pattern))
-            return;
+            return true;
     const struct revisions *revisions = &replay->undo->revisions;
     bool is_by_author =
         record_is_by(record, options->author) &&
@@ -151,7 +151,7 @@ static void on_change(void *context, const struct record *record)
     bool is_selected = is_by_author && (record->is_deleted || !options->deleted);
     struct undo_key *key = find_key(replay, record);
     if (!key && !is_by_author)
-        return;
+        return true;
     if (!key) {
         key = add_key(replay, record);
     } else if (is_by_author && !key->is_by_author) { /* go back only to what the others wrote */
@@ -168,6 +168,7 @@ static void on_change(void *context, const struct record *record)
     key->was_selected |= is_selected;
     key->exists = !record->is_deleted;
     key->verdict = judge(key, record, is_selected, options->deleted);
+    return true;
 }
 
 /* ---- all changes ---- */

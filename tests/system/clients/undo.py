@@ -12,7 +12,7 @@ import subprocess
 import threading
 
 from support.lib.etcd_clients import Grpc
-from support.lib.http_client import request
+from support.lib.http_client import bearer, exchange, request
 from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 from system.clients import push_and_copy
@@ -256,33 +256,55 @@ class Revert(Case):
         at = self.lose(dict.fromkeys("abc", "v"))
         changes = self.log("", "--prefix")
         for end in b'/b"', b"}\n", b"}\n\n":  # within a line, within an event, and within a transaction
-            with self.subTest(end), self.first_server_ends_watches_at(end):
+            with self.subTest(end), self.first_server_edits_watches(lambda body, end=end: b"".join(body.partition(end)[:2])):
                 self.assertEqual(self.log("", "--prefix"), changes)
                 self.assertEqual(self.outcomes(self.revert("*", at, "--deleted", "--dry-run"), "put"), list("abc"))
 
     @contextlib.contextmanager
-    def first_server_ends_watches_at(self, end):
+    def first_server_edits_watches(self, edit):
         address, token, watches = self.node.http, self.token, []
 
         class Proxy(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
-                status, body = request(address, f"GET {self.path}", token)[:2]
-                self.send_response_only(status)
-                self.send_header("Content-Length", len(body))
-                self.end_headers()
+                headers = {name: value for name, value in self.headers.items() if name == "Last-Event-ID"}
+                status, body = exchange(address, "GET", self.path, None, bearer(token) | headers)[::2]
+                length = len(body)
                 if self.path.startswith("/watch"):
                     watches.append(self.path)
-                    body = body[:body.index(end) + len(end)]
-                self.wfile.write(body)
+                    body = edit(body)
+                self.send_response_only(status)
+                self.send_header("Content-Length", length)
+                self.end_headers()
+                with contextlib.suppress(ConnectionError):  # the shell has read enough
+                    self.wfile.write(body)
 
         with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
             threading.Thread(target=proxy.serve_forever, args=[0.01]).start()
             self.server = f"127.0.0.1:{proxy.server_port},{address}"
             try:
-                yield
+                yield watches
             finally:
                 proxy.shutdown()
         self.assertTrue(watches)
+
+    def test_log_reads_only_the_end_of_a_mass_change(self):
+        def spoil_the_rest(body):
+            events = body.split(b"data: {", 2500)
+            return b"data: {".join(events[:-1]) + b"data: !" + events[-1] if len(events) > 2500 else body
+
+        names = [f"{i:05}" for i in range(12_000)]
+        self.change("alice", dict.fromkeys(names, "v"))
+        for kind in "put", "delete":
+            if kind == "delete":
+                self.shell("delete", self.prefix, "--prefix", "--yes")
+            self.shell(stdin="put elsewhere 1\n" * 70)
+            with self.subTest(kind), self.first_server_edits_watches(spoil_the_rest) as watches:
+                found = [(line.split()[0], line[-5:]) for line in self.log("", "--prefix")]
+                self.assertEqual(found, [(kind, name) for name in names[:-41:-1]])
+                self.assertLess(len(watches), 25)
+            self.server = self.node.http
+        self.assertEqual([line[-5:] for line in self.log("03*", "--glob", "--limit=1500")],
+                         (2 * names[3999:2999:-1])[:1500])
 
     def test_the_longest_log(self):
         self.change("alice", {f"{i:05}": "v" for i in range(10_001)})
@@ -319,7 +341,7 @@ class Moments(Case):
         self.change("bob", {"b/1": "v"})
         self.change("bob", {"a/1": None})
         changes = ["delete token:bob a/1", "put token:bob b/1", "put token:alice a/1"]
-        self.shell(stdin="put elsewhere 1\n" * 1030)  # beyond the revisions that are read first
+        self.shell(stdin="put elsewhere 1\n" * 100)  # beyond the revisions that are read first
         self.assertEqual(self.log("", "--prefix"), changes)
         self.assertEqual(self.log("", "--prefix", "--since=1d"), changes)
         self.assertEqual(self.log("", "--prefix", f"--since={first}"), changes[:2])
