@@ -56,6 +56,7 @@ select_group() {
     programs)
         install bind9-dnsutils python3-etcd python3-etcd3 python3-etcd3gw python3-tooz python3-testtools python3-fixtures strace tzdata
         unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
+    breadth) install python3-requests python3-aiohttp python3-etcd3 ;;
     pip) install git python3-pip python3-venv python3-build python3-hatchling python3-requests mypy ;;
     web) install gunicorn uwsgi-core uwsgi-plugin-python3 python3-requests ;;
     scripts) install node-typescript node-undici ;; # for the tests of the previous release

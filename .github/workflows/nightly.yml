@@ -12,8 +12,8 @@ jobs:
       matrix:
         debian: ['12', '13']
         # test_run compares this list with tests/support/run/parts.py.
-        part: [lint, unit_sanitized, search, system, console, quick, other_release, faults, firefox, load, bench, models, memtable,
-               mutants, analyzer, fuzzers, threads, sanitizers, scripts, programs, packages, kernels]
+        part: [lint, unit_sanitized, search, system, console, quick, other_release, faults, firefox, load, bench, breadth, models,
+               memtable, mutants, analyzer, fuzzers, threads, sanitizers, scripts, programs, packages, kernels]
     uses: ./.github/workflows/debian.yml
     with:
       name: ${{ matrix.part }}

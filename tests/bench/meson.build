@@ -16,4 +16,7 @@ test('bench_kubernetes', find_program('kubernetes/test.py'), suite: ['nightly', 
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('bench_life', find_program('kubernetes/test_life.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
   args: [meson.project_build_root()], env: python_path)
+test('bench_breadth', find_program('breadth/run.py'), suite: ['nightly', 'breadth'], is_parallel: false, verbose: true, timeout: 3600,
+  depends: binaries, args: [meson.project_build_root()])
+test('bench_breadth_report', find_program('breadth/test_report.py'), suite: 'unit', env: python_path)
 test('bench_page', find_program('kubernetes/test_page.py'), suite: 'unit', env: python_path)

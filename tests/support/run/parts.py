@@ -57,9 +57,11 @@ NIGHTLY = {
     "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments balancers", setup="nightly"),
     "firefox": Part("console_basics console", packages="quick system firefox", variables="CONURE_BROWSER=firefox"),
     "load": Part("nightly",
-                 without="faults bench models memtable mutants analyzer fuzzers packages programs scripts kernels",
+                 without="faults bench breadth models memtable mutants analyzer fuzzers packages programs scripts "
+                         "kernels",
                  packages=SYSTEM, setup="nightly"),
     "bench": Part("bench", packages="quick system browser", setup="nightly"),
+    "breadth": Part("breadth", packages="breadth", setup="nightly"),
     "models": Part("models", packages="git", setup="nightly"),
     "memtable": Part("memtable", packages="", build="build-sanitize", setup="nightly"),
     "mutants": Part("mutants", packages="", setup="nightly"),
