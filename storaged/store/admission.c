@@ -112,6 +112,9 @@ int admission_reserve(struct apply *apply, const struct admission *admission)
     struct store *store = apply->store;
     bool has_leases = store->has_leased_keys || admission->new_leases || admission->leases_count;
     apply->work.limit = 0; /* the writes check their leases again, and must not fail */
+    int code = store_admit_leaves(store, admission->deleted_keys);
+    if (code)
+        return code;
     return store_reserve_leaves(store,
                                 store_leaves_of_key(store, has_leases) * admission->writes +
                                     store_leaves_of_leased(store, admission->deleted_leased_keys));

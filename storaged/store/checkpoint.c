@@ -139,6 +139,33 @@ bool store_is_full(const struct store *store)
            pager_dirty_bytes(store->pager) > store_dirty_bytes_max(store, limit, 2);
 }
 
+/* What may change beside an open checkpoint that leaves less than this of the limit. Returns 0 if there
+ * is no such checkpoint, or if the disk is full. */
+static uint64_t extra_bytes(const struct store *store)
+{
+    uint64_t limit = store_full_bytes(freemap_used(pager_freemap(store->pager)));
+    uint64_t extra = limit / STORE_EXTRA_SHARE;
+    bool has_space = !store->no_space && !pager_is_short_of_space(store->pager);
+    return has_space && pager_frozen_bytes(store->pager) + extra > limit ? extra : 0;
+}
+
+uint64_t store_room_for(const struct store *store, uint64_t bytes)
+{
+    uint64_t extra = extra_bytes(store), dirty = pager_dirty_bytes(store->pager);
+    if (!extra)
+        return store_is_full(store) ? 0 : store_checkpoint_bytes(0);
+    return !store->has_postponed_entry && dirty + bytes < extra ? extra - dirty : 0;
+}
+
+int store_admit_leaves(struct store *store, uint64_t leaves)
+{
+    uint64_t extra = extra_bytes(store);
+    if (!extra || pager_dirty_bytes(store->pager) + leaves * PAGE_BYTES <= extra)
+        return 0;
+    store->has_postponed_entry = true;
+    return -EBUSY;
+}
+
 /* There is little space, and the next checkpoints make freed pages usable. */
 static bool store_waits_for_pages(const struct store *store)
 {
@@ -194,8 +221,11 @@ static void grow_in_steps(struct store *store, uint64_t pages)
 /* The history must not count on space that a large reservation has taken. */
 int store_reserve_leaves(struct store *store, uint64_t leaves)
 {
+    int code = store_admit_leaves(store, leaves);
+    if (code)
+        return code;
     grow_in_steps(store, leaves);
-    int code = reserve(store, leaves + pages_of_commit(store));
+    code = reserve(store, leaves + pages_of_commit(store));
     if (leaves > LIMIT_DISK_RESERVE_BYTES / PAGE_BYTES)
         store_read_disk_space(store);
     return code;
@@ -442,7 +472,7 @@ bool store_checkpoint_begin(struct store *store)
             compact_retry(&store->compact);
         store->shrink_commits--;
     }
-    store->moved = store->needs_space = false;
+    store->moved = store->needs_space = store->has_postponed_entry = false;
     store->moved_bytes = 0;
     store_limit_memtable(store);
     pager_freeze(store->pager, &meta);

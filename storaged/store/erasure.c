@@ -25,8 +25,11 @@ static int apply_erasure(struct apply *apply, const struct erase_history *erase)
         apply->result.status = PROTO_STATUS_REFUSED;
         return 0;
     }
+    int code = store_admit_leaves(store, recorder_bytes(&store->recorder) / PAGE_BYTES);
+    if (code)
+        return code;
     history_drop_replaced(store->history, revision);
-    int code = revision ? eraser_run(&store->recorder, revision, apply->index, on_step) : 0;
+    code = revision ? eraser_run(&store->recorder, revision, apply->index, on_step) : 0;
     return !code && erase->compacts ? lineage_compact(apply, &(struct forget_before){revision})
                                     : code;
 }

@@ -70,6 +70,7 @@ struct store {
     bool no_space;
     bool has_small_disk;      /* store_report_small_disk */
     bool needs_space;         /* an entry waits until a checkpoint has freed pages */
+    bool has_postponed_entry; /* store_admit_leaves; until the next checkpoint begins */
     uint64_t disk_free_bytes; /* when it was determined last, which is not done for each entry */
     bool has_failed;          /* store_end_change */
     uint64_t entry_bytes_max; /* store_limit_entry_memory */
@@ -115,8 +116,11 @@ uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys);
 /* The leaves that change when a key is written or deleted: that of the key, two with records about
  * its lease, and one with a separate origin. This differs between nodes (lineage.h). */
 uint64_t store_leaves_of_key(const struct store *store, bool has_lease);
-/* An entry is about to change so many leaves, more than store_reserve expects. Returns 0 if a
- * checkpoint will fit the disk, or an error of store_apply. */
+/* An entry is about to change at most so many leaves. Returns -EBUSY if it must wait for the open
+ * checkpoint. Then store_room_for admits no further attempt, each of which would count the keys again. */
+int store_admit_leaves(struct store *store, uint64_t leaves);
+/* The same for leaves that need more space than store_reserve expects. Returns 0 if a checkpoint will
+ * fit the disk, or an error of store_apply. */
 int store_reserve_leaves(struct store *store, uint64_t leaves);
 /* Makes space in the memtable after an entry that has changed so many keys. -EBADMSG. */
 int store_settle_entry(struct store *store, uint64_t keys);

@@ -31,6 +31,9 @@
 #define STORE_FULL_SHARE 4u
 #define STORE_FULL_BYTES_MIN (2 * STORE_CHECKPOINT_BYTES_MIN)
 #define STORE_FULL_BYTES_MAX (2 * STORE_CHECKPOINT_BYTES_MAX)
+/* One large delete can fill a checkpoint beyond that limit. While such a checkpoint is written, small
+ * entries may still change pages for 1/STORE_EXTRA_SHARE of the limit in total. */
+#define STORE_EXTRA_SHARE 8u
 #define STORE_ENTRY_MEMORY_SHARE 16u /* the default of store_limit_entry_memory */
 /* A checkpoint also begins when a compaction has moved this much, so that the moved pages need little
  * memory and do not make new entries wait. */
@@ -79,11 +82,12 @@ struct time_bound store_time_bound(const struct store *store);
 int store_forget_clock(struct store *store);
 
 /* Applies the entry with the index after store_applied_index. *ret_result is filled in for a
- * command and is zero otherwise. -ENOSPC or -EBUSY: the disk is full and the entry changes many
- * pages; nothing has changed, and the entry can be applied after the next checkpoints. After any
- * other error, the process must exit. -EBADMSG: a read has failed (store_damage), in
- * this entry or an earlier change, which may be half applied; no checkpoint begins any more. -EMSGSIZE: the
- * configuration is longer than LIMIT_CONFIGURATION_BYTES_MAX; nothing has changed. */
+ * command and is zero otherwise. -ENOSPC or -EBUSY: the entry changes many pages, and the disk is full
+ * or a large checkpoint is open; nothing has changed, and the entry can be applied after the next
+ * checkpoints. After any other error, the process must exit. -EBADMSG: a read has failed
+ * (store_damage), in this entry or an earlier change, which may be half applied; no checkpoint begins
+ * any more. -EMSGSIZE: the configuration is longer than LIMIT_CONFIGURATION_BYTES_MAX; nothing has
+ * changed. */
 int store_apply(struct store *store, const struct apply_entry *entry,
                 struct command_result *ret_result);
 /* Its scout (tree/scout.h), for all entries of an APPLY. */
@@ -174,8 +178,11 @@ int store_reserve(struct store *store, uint64_t bytes, uint64_t entries);
 
 /* Records have changed without an entry, so store_checkpoint_begin has something to write. */
 void store_note_change(struct store *store);
-/* So many pages have changed that entries must wait for the checkpoint. */
+/* So many pages have changed that further work should wait for the checkpoint. */
 bool store_is_full(const struct store *store);
+/* How many bytes of pages a batch of entries with `bytes` bytes may change before its remaining entries
+ * must wait. 0: all of them must wait for the checkpoint. */
+uint64_t store_room_for(const struct store *store, uint64_t bytes);
 /* No checkpoint can begin within an entry. So if a large delete changes more pages than fit so many
  * bytes, it writes the others ahead of the checkpoint (pager_spill). */
 void store_limit_entry_memory(struct store *store, uint64_t bytes);

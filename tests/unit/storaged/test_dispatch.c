@@ -97,6 +97,97 @@ START_TEST(test_dispatch_applies_entries_only_for_a_short_time)
 }
 END_TEST
 
+enum large_command { LARGE_VALUE, RANGE_DELETE, REVOCATION, ERASURE };
+
+static void encode_large_command(struct buffer *into, enum large_command kind, uint64_t lease)
+{
+    static uint8_t large[LIMIT_VALUE_BYTES_CAP];
+    struct txn_operation range = {
+        .kind = TXN_DELETE_RANGE, .key = (const uint8_t *)"\xff\xff", .key_bytes = 2};
+    if (kind == RANGE_DELETE)
+        txn_encode(into, &(struct txn_lists){.thens = &range,
+                                             .thens_count = 1,
+                                             .result_bytes_max = TXN_RESULT_BYTES_MAX});
+    else if (kind == REVOCATION)
+        lease_revoke_encode(into, &(struct lease_revoke){lease, true});
+    else if (kind == ERASURE)
+        erase_history_encode(into, &(struct erase_history){ERASE_HISTORY_ALL});
+    else
+        command_encode(into, &(struct command){COMMAND_PUT, .key = large, .key_bytes = 1,
+                                               .value = large, .value_bytes = sizeof(large)});
+}
+
+static uint16_t status_of_large_command(enum large_command kind, uint64_t lease)
+{
+    struct buffer command = {}, body = {};
+    struct answer answer;
+    struct applied_head head;
+    struct message_list results;
+    encode_large_command(&command, kind, lease);
+    apply_begin(&body, &(struct apply_head){store_applied_index(harness.storaged.store) + 1});
+    apply_add(&body, &(struct apply_entry){1, ENTRY_COMMAND, command.bytes, command.length});
+    harness_request(&harness, PROTO_APPLY, &body, &answer);
+    struct wire_reader reader = answer_body(&answer, PROTO_APPLIED);
+    ck_assert_int_eq(applied_decode(&reader, &head, &results), 0);
+    answer_free(&answer);
+    buffer_free(&command);
+    return head.status;
+}
+
+static uint16_t status_of_put(uint32_t key)
+{
+    return harness_put(&harness, &key, sizeof(key), value, sizeof(value)).status;
+}
+
+/* Begins a checkpoint that exceeds the limit on its own, as after a large delete. */
+static void begin_large_checkpoint(struct store *store)
+{
+    for (uint32_t key = 0; !store_is_full(store); key++) {
+        uint64_t own_key = key % 1000; /* the others go to the history */
+        (void)put(store, &own_key, sizeof(own_key), value, sizeof(value));
+    }
+    ck_assert(store_checkpoint_begin(store));
+}
+
+START_TEST(test_dispatch_applies_only_small_entries_beside_a_large_checkpoint)
+{
+    constexpr uint64_t extra_bytes = STORE_FULL_BYTES_MIN / STORE_EXTRA_SHARE;
+    constexpr uint64_t range_keys = extra_bytes / PAGE_BYTES;
+    enter_folder();
+    harness_open(&harness);
+    struct store *store = harness.storaged.store;
+    uint64_t lease = make_lease(0);
+    for (uint32_t i = 0; i < range_keys; i++)
+        (void)put(store, (uint32_t[]){UINT32_MAX, i}, 2 * sizeof(i), "", 0);
+    begin_large_checkpoint(store);
+    uint32_t puts = 0;
+    for (enum large_command kind = LARGE_VALUE; kind <= ERASURE; kind++) {
+        store->has_postponed_entry = false; /* as if raftd had never sent the previous one */
+        ck_assert_uint_eq(status_of_put(puts++), PROTO_STATUS_OK);
+        ck_assert_uint_eq(status_of_large_command(kind, lease), PROTO_STATUS_BUSY);
+        /* raftd repeats the entry, but its keys are not counted again. */
+        ck_assert(kind == LARGE_VALUE || !store_room_for(store, 0));
+    }
+    store->has_postponed_entry = false;
+    while (status_of_put(puts) == PROTO_STATUS_OK)
+        ck_assert_uint_le(++puts, extra_bytes / sizeof(value));
+    ck_assert_uint_gt(puts, extra_bytes / sizeof(value) * 3 / 4);
+    ck_assert_uint_eq(status_of_large_command(RANGE_DELETE, 0), PROTO_STATUS_BUSY);
+
+    uint64_t keys = store_keys(store);
+    store->has_postponed_entry = true;
+    ck_assert_int_eq(store_checkpoint_write(store), 0);
+    store_checkpoint_end(store);
+    ck_assert_uint_eq(status_of_large_command(RANGE_DELETE, 0), PROTO_STATUS_OK);
+    ck_assert_uint_eq(store_keys(store), keys - range_keys);
+    checkpoint(store);
+    ck_assert(!store->has_postponed_entry);
+    harness_close(&harness);
+    check_clean();
+    leave_folder();
+}
+END_TEST
+
 /* The end of a checkpoint begins to trim the history, which reports its progress to raftd. */
 START_TEST(test_dispatch_stops_during_a_checkpoint_with_history_to_trim)
 {
@@ -127,4 +218,5 @@ END_TEST
 
 UNIT_MAIN("dispatch", test_dispatch_handles_every_message_for_storaged,
           test_dispatch_applies_entries_only_for_a_short_time,
+          test_dispatch_applies_only_small_entries_beside_a_large_checkpoint,
           test_dispatch_stops_during_a_checkpoint_with_history_to_trim)
