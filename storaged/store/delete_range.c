@@ -12,8 +12,8 @@
 #include <sys/param.h>
 
 /* A borrowed view is valid only until the next write. So the keys are collected first, in groups
- * that fit little memory. */
-#define GROUP_BYTES_SOFT (256u << 10)
+ * that are so small that their leaves are still verified when the keys are deleted. */
+constexpr unsigned GROUP_KEYS_MAX = PAGER_VERIFIED_PAGES_SOFT / 16;
 #define COUNTED_KEYS_SOFT 16u                    /* in one step */
 #define DETACHED_KEYS_MAX (SCOUT_CHECKS_MAX / 8) /* each needs two searches */
 
@@ -43,7 +43,7 @@ static int collect_keys(struct store *store, const struct view *view, struct byt
     struct tree_record record;
     struct cursor cursor = cursor_of(view);
     int code = seek_first(&cursor, start);
-    while (!code && keys->length < GROUP_BYTES_SOFT) {
+    for (unsigned count = 0; !code && count < GROUP_KEYS_MAX; count++) {
         code = cursor_peek(&cursor, &record);
         if (!code && end.length && node_compare(record.key, end) >= 0)
             return CURSOR_END;

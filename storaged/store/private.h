@@ -8,7 +8,7 @@
 #include "storaged/store/users.h"
 #include "storaged/tree/memtable.h"
 
-#define STORE_TRAILED_TREES 3u
+#define STORE_TRAILED_TREES 4u
 
 /* live_size.h */
 struct live_size {

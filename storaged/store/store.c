@@ -264,7 +264,7 @@ void store_limit_entry_memory(struct store *store, uint64_t bytes)
 void store_use_trails(struct store *store, bool is_on)
 {
     struct tree *trees[STORE_TRAILED_TREES] = {&store->trees[TREE_KEYS], &store->trees[TREE_SYSTEM],
-                                               &store->memtable.table};
+                                               &store->trees[TREE_HISTORY], &store->memtable.table};
     for (unsigned i = 0; i < STORE_TRAILED_TREES; i++) {
         store->trails[i] = (struct tree_trails){0};
         trees[i]->trails = is_on ? &store->trails[i] : NULL;

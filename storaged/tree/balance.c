@@ -72,18 +72,19 @@ static struct page_ref split_records(struct tree *tree, uint8_t *left, unsigned 
 {
     struct page_ref right_ref;
     enum page_type type = page_type(left);
-    uint8_t old[PAGE_BYTES];
-    memcpy(old, left, PAGE_BYTES);
-    unsigned count = node_count(old);
     uint8_t *right = pager_make(tree->pager, type, 1, &right_ref);
-    node_clear(left);
-    node_append(left, old, 0, position);
+    unsigned count = node_count(left);
     if (type == PAGE_BRANCH) {
         uint8_t *first = node_insert(right, 0, BRANCH_RECORD_BYTES, (struct bytes){NULL, 0});
-        branch_record_write(first, branch_child(old, position), (struct bytes){NULL, 0});
-        position++;
+        branch_record_write(first, branch_child(left, position), (struct bytes){NULL, 0});
     }
-    node_append(right, old, position, count);
+    node_append(right, left, position + (type == PAGE_BRANCH), count);
+    if (position < count) { /* the records that have moved must leave no copy */
+        uint8_t old[PAGE_BYTES];
+        memcpy(old, left, PAGE_BYTES);
+        node_clear(left);
+        node_append(left, old, 0, position);
+    }
     tree_skip_common(tree, left);
     tree_skip_common(tree, right);
     return right_ref;

@@ -111,7 +111,6 @@ START_TEST(test_memory_of_a_walk_over_a_lease)
 }
 END_TEST
 
-/* So short keys are collected in one group. */
 START_TEST(test_memory_of_a_range_with_short_keys)
 {
     begin(4, 1900);
