@@ -15,13 +15,15 @@
 #include <sys/param.h>
 
 #define REVISION_MAX (UINT64_C(1) << 52) /* new lease ids are 1024 times as large */
+/* Sorting a record of this size along with its key costs less than reading it again. */
+constexpr size_t SORTED_MESSAGE_BYTES_MAX = 256;
 
 struct import {
     struct bolt_reader *reader;
     struct bulk *bulk;
     struct refusals *refusals;
     struct imported result;
-    struct sorter *changes; /* key -> struct place; the newest one first */
+    struct sorter *changes; /* key -> struct place, then a short record; the newest one first */
     struct sorter *leases;  /* 'K' id -> struct lease_info, followed by 'K' id key for its keys */
     struct sorter *system;  /* the system records */
     struct import_history history;
@@ -99,9 +101,13 @@ static int read_change(void *context, const struct bolt_entry *entry)
         return bolt_damaged(import->reader, entry->offset, "the record of a key is invalid");
     progress_count("changes read", ++import->changes_count, 0);
     struct place place = {entry->offset, is_delete ? 0 : entry->value.length};
-    return sorter_add(import->changes, (struct sorter_item){fields[KV_KEY].bytes,
-                                                            {(uint8_t *)&place, sizeof(place)},
-                                                            UINT64_MAX - import->changes_count});
+    import->message.length = 0;
+    buffer_append(&import->message, &place, sizeof(place));
+    if (place.length <= SORTED_MESSAGE_BYTES_MAX && !import->omits_values)
+        buffer_append(&import->message, entry->value.bytes, place.length);
+    return sorter_add(import->changes,
+                      (struct sorter_item){fields[KV_KEY].bytes, buffer_bytes(&import->message),
+                                           UINT64_MAX - import->changes_count});
 }
 
 /* The lease clock begins at 0, so a deadline is the remaining time. */
@@ -200,14 +206,19 @@ static bool fits(struct import *import, struct bytes key, struct bytes value)
     return import->refusals->total == before;
 }
 
-static int write_key(struct import *import, struct bytes key, struct place place)
+/* `message` is empty unless the record was sorted along with its key. */
+static int write_key(struct import *import, struct bytes key, struct place place,
+                     struct bytes message)
 {
     struct field_value fields[FIELDS_COUNT];
-    int code = bolt_read(import->reader, place.offset, place.length, &import->message);
+    int code = 0;
+    if (!message.length) {
+        code = bolt_read(import->reader, place.offset, place.length, &import->message);
+        message = buffer_bytes(&import->message);
+    }
     if (code)
         return code;
-    if (!records_decode(buffer_bytes(&import->message), fields) ||
-        bytes_compare(key, fields[KV_KEY].bytes) != 0)
+    if (!records_decode(message, fields) || bytes_compare(key, fields[KV_KEY].bytes) != 0)
         return bolt_damaged(import->reader, place.offset, "it has changed while it was read");
     if (!fits(import, key, fields[KV_VALUE].bytes))
         return 0;
@@ -242,16 +253,17 @@ static int sort_out(void *context, const struct sorter_item *change)
 {
     struct import *import = context;
     struct place place;
+    struct bytes placed = {change->value.bytes, sizeof(place)};
+    struct bytes message = {placed.bytes + placed.length, change->value.length - placed.length};
     uint64_t later = import->later;
     progress_count("changes restored", ++import->changes_done, import->changes_count);
     import->later = UINT64_MAX - change->number;
-    memcpy(&place, change->value.bytes, sizeof(place));
+    memcpy(&place, placed.bytes, sizeof(place));
     if (!bytes_compare(change->key, buffer_bytes(&import->key)))
-        return place.length && !import->omits_values ? link_replaced(import, later, change->value)
-                                                     : 0;
+        return place.length && !import->omits_values ? link_replaced(import, later, placed) : 0;
     import->key.length = 0;
     buffer_append(&import->key, change->key.bytes, change->key.length);
-    return place.length ? write_key(import, change->key, place) : 0;
+    return place.length ? write_key(import, change->key, place, message) : 0;
 }
 
 static int write_keys(struct import *import)

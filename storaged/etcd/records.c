@@ -12,11 +12,12 @@ void records_store_number(uint8_t *at, uint64_t number)
     wire_store_u64(at, __builtin_bswap64(number));
 }
 
-static bool get_varint(struct wire_reader *reader, uint64_t *ret_number)
+static inline bool get_varint(struct wire_reader *reader, uint64_t *ret_number)
 {
     *ret_number = 0;
     for (unsigned shift = 0; shift < 64 && reader->left; shift += 7) {
-        uint64_t byte = wire_get_u8(reader);
+        uint64_t byte = *reader->at++;
+        reader->left--;
         *ret_number |= (byte & 0x7f) << shift;
         if (byte < 0x80)
             return true;
