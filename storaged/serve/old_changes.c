@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* A step either reads the log, or adds changes to the reply for about the same cost (past.h). */
-#define STEP_COST LOOKAHEAD_READ_CHANGES
+/* A step either reads the log, or adds up to 64 changes to the reply (past.h), which large values fill. */
+constexpr unsigned STEP_COST = 64 * PAST_SEEK_COST;
 
 /* A request that is being answered. */
 struct old_watch {
@@ -25,7 +25,8 @@ struct old_watch {
     bool has_changes;   /* until then, the call may be that of a new watch */
     bool has_searched;  /* for such a value, in this call */
     unsigned find_cost; /* of past_find, less the changes that were read ahead for it */
-    struct buffer reply;
+    /* The bus lends its buffer for only one step, so a reply that takes longer moves to `unfinished`. */
+    struct buffer *reply, unfinished;
     struct watch watch;
     uint8_t keys[];
 };
@@ -68,7 +69,7 @@ static void watch_free(struct old_watch *watch)
     TAILQ_REMOVE(&old->watches, watch, link);
     steps_remove(old->steps, &watch->work);
     lookahead_release(&watch->ahead);
-    buffer_free(&watch->reply);
+    buffer_free(&watch->unfinished);
     free(watch);
 }
 
@@ -159,9 +160,17 @@ static int add_to_reply(struct old_watch *watch, const struct view *view, struct
     change_set_author(&found.change, author);
     watch->has_changes = true;
     watch->next = position_of(watch->ahead, index + 1);
-    watch_reply_add(&watch->watch, &watch->reply, change, record.value, &old,
+    watch_reply_add(&watch->watch, watch->reply, change, record.value, &old,
                     watch->next.revision != change->revision);
+    pager_release_value(view_pager(view), old.value.bytes);
+    pager_release_value(view_pager(view), record.value.bytes);
     return 0;
+}
+
+static void begin_reply(struct old_watch *watch)
+{
+    watch->reply = bus_reply_begin(&watch->route);
+    watch_ok_begin(watch->reply, nullptr);
 }
 
 static void finish(struct old_watch *watch, uint16_t status, uint64_t oldest)
@@ -171,8 +180,8 @@ static void finish(struct old_watch *watch, uint16_t status, uint64_t oldest)
                               .applied = store_applied_index(watch->old->store),
                               .next = watch->next.revision,
                               .next_skip = watch->next.ordinal};
-    watch_ok_finish(&watch->reply, &head);
-    bus_reply(&watch->route, PROTO_WATCH_OK, &watch->reply);
+    watch_ok_finish(watch->reply, &head);
+    bus_reply(&watch->route, PROTO_WATCH_OK, watch->reply);
     watch_free(watch);
 }
 
@@ -181,7 +190,7 @@ static void finish(struct old_watch *watch, uint16_t status, uint64_t oldest)
 static void answer_gap(struct old_watch *watch, uint64_t oldest)
 {
     uint64_t in_memory = history_oldest(store_history(watch->old->store));
-    watch_ok_begin(&watch->reply, NULL);
+    begin_reply(watch);
     finish(watch, PROTO_STATUS_GAP,
            watch->watch.with_replaced || oldest < in_memory ? oldest : in_memory);
 }
@@ -194,7 +203,7 @@ static bool end_all_if_replaced(struct old_changes *old)
     old->store_number = store_replacements(old->store);
     for (struct old_watch *watch = TAILQ_FIRST(&old->watches), *next; watch; watch = next) {
         next = TAILQ_NEXT(watch, link);
-        watch_ok_begin(&watch->reply, NULL);
+        begin_reply(watch);
         watch->next = (struct log_position){watch->watch.from, watch->watch.skip};
         finish(watch, PROTO_STATUS_OK, history_oldest(store_history(old->store)));
     }
@@ -207,6 +216,11 @@ static bool end_all_if_replaced(struct old_changes *old)
 static bool is_at_end(const struct old_watch *watch, const struct view *view)
 {
     return watch->ahead->read.revision > view_state(view)->applied_index;
+}
+
+static bool is_full(const struct old_watch *watch)
+{
+    return watch->reply->length >= watch->watch.bytes_soft;
 }
 
 /* Whether the change at `index` needs more of the log: to know if it is the last one of its entry, or
@@ -251,7 +265,7 @@ static int work(struct old_watch *watch, const struct view *view)
         watch->is_unknown = code == PAST_IS_UNKNOWN;
         if (code < 0 || (watch->is_unknown && is_at_end(watch, view)))
             return code < 0 ? code : -EBADMSG;
-        if (!code && watch->reply.length >= watch->watch.bytes_soft)
+        if (!code && is_full(watch))
             return 0;
     }
     return -EAGAIN;
@@ -281,7 +295,7 @@ static void avoid_part_of_revision(struct old_watch *watch)
     if (!watch->is_unknown || !watch->has_searched || watch->next.revision != asked.revision ||
         log_position_is_before(asked, watch->ahead->begin))
         return;
-    watch_ok_begin(&watch->reply, NULL);
+    begin_reply(watch);
     watch->next = asked;
 }
 
@@ -295,11 +309,18 @@ static bool step(void *context)
     struct pager_task task = pager_begin_task(store_pager(store));
     struct view *view = store_borrow_view(store);
     uint64_t oldest = first_available(watch, view);
+    if (!watch->unfinished.length)
+        begin_reply(watch);
     int code = pager_end_task(task, watch->watch.from < oldest ? -ERANGE : work(watch, view));
     view_close(view);
-    if (code == -EAGAIN && !steps_is_due(&watch->work, !watch->has_changes))
+    if (code == -EAGAIN && !steps_is_due(&watch->work, !watch->has_changes)) {
+        if (watch->has_changes && !watch->unfinished.length) {
+            buffer_append(&watch->unfinished, watch->reply->bytes, watch->reply->length);
+            watch->reply = &watch->unfinished;
+        }
         return true;
-    if (code == -EAGAIN || (!code && watch->ahead->keep_until_ms))
+    }
+    if (code == -EAGAIN || (!code && (watch->ahead->keep_until_ms || is_full(watch))))
         keep_lookahead(watch, code ? OLD_CHANGES_SEARCH_KEPT_MS : OLD_CHANGES_KEPT_MS);
     if (code == -EAGAIN)
         avoid_part_of_revision(watch);
@@ -316,7 +337,7 @@ static bool step(void *context)
 static void scout_values(const struct old_watch *watch, const struct view *view, unsigned index)
 {
     struct lineages lineages = lineages_of_view(view);
-    size_t bytes = watch->reply.length;
+    size_t bytes = watch->unfinished.length;
     for (unsigned cost = 0; cost < STEP_COST && index < watch->ahead->count;
          cost += PAST_SEEK_COST) {
         struct lookahead_change found = lookahead_at(watch->ahead, index++);
@@ -359,7 +380,6 @@ void old_changes_answer(struct old_changes *old, const struct bus_route *route,
     added->route = *route;
     added->watch = watch_copy(watch, added->keys);
     added->next = (struct log_position){watch->from, watch->skip};
-    watch_ok_begin(&added->reply, NULL);
     TAILQ_INSERT_TAIL(&old->watches, added, link);
     steps_begin(old->steps, &added->work, step, scout_step, added);
 }

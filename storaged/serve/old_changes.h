@@ -12,7 +12,7 @@
 #include "storaged/serve/steps.h"
 #include "storaged/store/store.h"
 
-/* A lookahead that has taken long is kept for further calls and other watches. One whose call ran out of
+/* A lookahead that has taken long or filled a reply is kept for further calls and other watches. One whose call ran out of
  * steps is kept longer: thousands of watches may take turns in the few calls of a front end. */
 #define OLD_CHANGES_KEPT_MS 60000u
 #define OLD_CHANGES_SEARCH_KEPT_MS 600000u

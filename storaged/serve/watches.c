@@ -19,7 +19,6 @@ struct watches {
     struct wait_queue *wait_queue;
     struct store *store;
     struct old_changes *old;
-    struct buffer reply;
 };
 
 struct watches *watches_new(struct wait_queue *wait_queue, struct old_changes *old,
@@ -34,9 +33,6 @@ struct watches *watches_new(struct wait_queue *wait_queue, struct old_changes *o
 
 void watches_free(struct watches *watches)
 {
-    if (!watches)
-        return;
-    buffer_free(&watches->reply);
     free(watches);
 }
 
@@ -59,19 +55,19 @@ static bool has_more(const struct history *history, const struct watch *watch, u
 /* Adds the changes from entry watch->from on, which is in the history. `view` has the replaced
  * records; NULL: they were not requested. Returns 0 or why one of them cannot be read. */
 static int add_changes(struct watches *watches, const struct watch *watch, const struct view *view,
-                       struct watch_head *head)
+                       struct watch_head *head, struct buffer *reply)
 {
     const struct history *history = store_history(watches->store);
     uint64_t position = history_find(history, watch->from, watch->skip);
     const struct history_change *next;
-    size_t empty_bytes = watches->reply.length;
+    size_t empty_bytes = reply->length;
     uint64_t logged_from = view ? change_log_oldest(view) : 0;
     int code = 0;
     for (unsigned i = 0; !code && (next = history_at(history, position)); i++, position++) {
         const struct change *change = &next->change;
         struct tree_record old = {.revision = 0};
-        bool is_full = watches->reply.length > empty_bytes && /* one change fits any limit */
-                       watches->reply.length >= watch->bytes_soft;
+        bool is_full = reply->length > empty_bytes && /* one change fits any limit */
+                       reply->length >= watch->bytes_soft;
         if (i == STEP_CHANGES || is_full) {
             head->next = change->revision;
             head->next_skip = change->ordinal - 1;
@@ -84,8 +80,10 @@ static int add_changes(struct watches *watches, const struct watch *watch, const
                        ? -ERANGE
                        : past_load(view, change->revision, change->ordinal, &old);
         if (!code)
-            watch_reply_add(watch, &watches->reply, change, next->value, &old,
+            watch_reply_add(watch, reply, change, next->value, &old,
                             !has_more(history, watch, position));
+        if (view)
+            pager_release_value(view_pager(view), old.value.bytes);
     }
     return code;
 }
@@ -93,14 +91,14 @@ static int add_changes(struct watches *watches, const struct watch *watch, const
 /* Adds the changes, or returns false if they are not in memory, or the replaced records are not in
  * the change log. */
 static bool add_from_memory(struct watches *watches, const struct watch *watch,
-                            struct watch_head *head)
+                            struct watch_head *head, struct buffer *reply)
 {
     if (watch->from < head->oldest)
         return false;
     if (!watch->with_replaced)
-        return !add_changes(watches, watch, NULL, head);
+        return !add_changes(watches, watch, NULL, head, reply);
     struct view *view = store_borrow_view(watches->store);
-    bool is_possible = !add_changes(watches, watch, view, head);
+    bool is_possible = !add_changes(watches, watch, view, head, reply);
     view_close(view);
     return is_possible;
 }
@@ -123,14 +121,14 @@ static void watches_answer(void *context, struct bus_request *request, bool in_t
         head.status = PROTO_STATUS_GAP;
     if (head.status || (watch.hides_compacted && watch.filter == WATCH_NOTHING))
         head.oldest = compacted;
-    watch_ok_begin(&watches->reply, NULL);
-    if (has_changes && !head.status && !add_from_memory(watches, &watch, &head)) {
+    struct buffer *reply = bus_reply_begin(&request->route);
+    watch_ok_begin(reply, NULL);
+    if (has_changes && !head.status && !add_from_memory(watches, &watch, &head, reply)) {
         old_changes_answer(watches->old, &request->route, &watch);
     } else {
-        watch_ok_finish(&watches->reply, &head);
-        bus_reply(&request->route, PROTO_WATCH_OK, &watches->reply);
+        watch_ok_finish(reply, &head);
+        bus_reply(&request->route, PROTO_WATCH_OK, reply);
     }
-    buffer_clear(&watches->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
 /* The replaced values of the changes in memory. They are in the history, and may be much older. */

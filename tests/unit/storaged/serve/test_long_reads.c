@@ -192,6 +192,27 @@ START_TEST(test_long_watch_finds_the_values_of_many_replies_in_one_pass)
 }
 END_TEST
 
+/* Each value is in the next entry, which the watch has read ahead for earlier replies. */
+START_TEST(test_long_watch_of_rewritten_keys_reads_the_log_once)
+{
+    struct watch watch = {.from = 1, .filter = WATCH_PREFIX, .bytes_soft = 16u << 10};
+    struct watch_head head = {};
+    struct message_list list;
+    uint64_t events = 0;
+    open_with_jobs(0, LONG_ENTRIES);
+    for (; events < 20 * (uint64_t)ENTRY_KEYS; events += list.left) {
+        struct wire_reader reply = call(PROTO_WATCH, watch_message(&watch), PROTO_WATCH_OK);
+        ck_assert_int_eq(watch_ok_decode(&reply, &head, &list), 0);
+        ck_assert_uint_eq(head.status, PROTO_STATUS_OK);
+        watch.from = head.next;
+        watch.skip = head.next_skip;
+    }
+    ck_assert_uint_ge(lookaheads()->changes_read, events);
+    ck_assert_uint_le(lookaheads()->changes_read, all_changes);
+    caller_close(&caller);
+}
+END_TEST
+
 /* The watch of all jobs wants more memory than there is, and must not displace the other searches. */
 START_TEST(test_long_watches_make_progress_with_little_memory)
 {
@@ -256,6 +277,7 @@ START_TEST(test_long_call_is_answered_in_time_on_a_busy_node)
     watcher_init(&watcher, NATIVE, 0, 1);
     struct buffer *body = watch_message(&watcher.watch);
     struct bus_request request = {.type = PROTO_WATCH,
+                                  .route = {.server = storaged()->server, .link = UINT64_MAX},
                                   .body = wire_reader_of(body->bytes, body->length)};
     clock_stop_after_ms(0);
     loop_turn(storaged()->loop, 0);
@@ -438,6 +460,7 @@ END_TEST
 
 UNIT_MAIN("long_reads", test_long_watches_share_one_search_that_rests_between_calls,
           test_long_watch_finds_the_values_of_many_replies_in_one_pass,
+          test_long_watch_of_rewritten_keys_reads_the_log_once,
           test_long_watches_make_progress_with_little_memory,
           test_long_search_does_not_divide_a_revision,
           test_long_watch_searches_again_in_a_replaced_store,
