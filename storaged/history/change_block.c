@@ -1,7 +1,5 @@
 #include "storaged/history/change_block.h"
 
-#include "common/wire.h"
-
 #include <endian.h>
 #include <errno.h>
 
@@ -30,28 +28,6 @@ struct change_place change_place_of(const uint8_t *key)
 {
     return (struct change_place){.revision = be64toh(wire_load_u64(key)),
                                  .ordinal = be32toh(wire_load_u32(key + 8)) - 1};
-}
-
-static void put_number(struct buffer *into, uint64_t number)
-{
-    for (; number > 0x7f; number >>= 7)
-        wire_put_u8(into, (uint8_t)(number | 0x80));
-    wire_put_u8(into, (uint8_t)number);
-}
-
-static uint64_t get_number(struct wire_reader *reader)
-{
-    uint64_t number = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        const uint8_t *byte = wire_get_bytes(reader, 1);
-        if (!byte)
-            break;
-        number |= (uint64_t)(*byte & 0x7f) << shift;
-        if (!(*byte & 0x80))
-            return number;
-    }
-    reader->failed = true;
-    return 0;
 }
 
 static enum change_value value_kind(const struct buffer *block, const struct change_place *place,
@@ -83,9 +59,9 @@ static void write_lineage(struct buffer *block, const struct change *change)
 {
     if (!change->old_lineage.version)
         return;
-    put_number(block, change->old_revision - change->old_lineage.created);
-    put_number(block, change->old_lineage.version);
-    put_number(block, change->old_lineage.lease);
+    change_put_number(block, change->old_revision - change->old_lineage.created);
+    change_put_number(block, change->old_lineage.version);
+    change_put_number(block, change->old_lineage.lease);
 }
 
 static void write_author(struct buffer *block, const struct change *change)
@@ -104,15 +80,15 @@ static void write_change(struct buffer *block, const struct change_place *place,
                 (uint8_t)(byte_of_kind(change) | kind << VALUE_SHIFT | (has_time ? HAS_TIME : 0) |
                           (step < STEP_FOLLOWS ? step : STEP_FOLLOWS) << STEP_SHIFT));
     if (step >= STEP_FOLLOWS)
-        put_number(block, step);
+        change_put_number(block, step);
     if (has_time)
         wire_put_u64(block, change->time_ms);
-    put_number(block, change->key.length);
+    change_put_number(block, change->key.length);
     wire_put_bytes(block, change->key.bytes, change->key.length);
     if (kind)
-        put_number(block, change->revision - change->old_revision);
+        change_put_number(block, change->revision - change->old_revision);
     if (kind && kind != CHANGE_SAME_VALUE)
-        put_number(block, change->old_value.length);
+        change_put_number(block, change->old_value.length);
     if (kind == CHANGE_VALUE_FOLLOWS)
         wire_put_bytes(block, change->old_value.bytes, change->old_value.length);
 }
@@ -148,12 +124,12 @@ static void read_value(struct bytes block, struct wire_reader *reader, enum chan
                        struct change_place *place, struct change *change)
 {
     struct bytes *value = &change->old_value;
-    change->old_revision = change->revision - get_number(reader);
+    change->old_revision = change->revision - change_get_number(reader);
     if (kind == CHANGE_SAME_VALUE) {
         *value = (struct bytes){block.bytes + place->value_at, place->value_bytes};
         return;
     }
-    value->length = get_number(reader);
+    value->length = change_get_number(reader);
     if (kind == CHANGE_VALUE_APART)
         return;
     value->bytes = wire_get_bytes(reader, value->length);
@@ -166,9 +142,9 @@ static void read_value(struct bytes block, struct wire_reader *reader, enum chan
 static void read_lineage(struct wire_reader *reader, struct change *change)
 {
     struct lineage *lineage = &change->old_lineage;
-    lineage->created = change->old_revision - get_number(reader);
-    lineage->version = get_number(reader);
-    lineage->lease = get_number(reader);
+    lineage->created = change->old_revision - change_get_number(reader);
+    lineage->version = change_get_number(reader);
+    lineage->lease = change_get_number(reader);
     if (lineage->created > change->old_revision || !lineage->version)
         reader->failed = true;
 }
@@ -187,7 +163,7 @@ int change_read(struct bytes block, size_t *at, struct change_place *place,
     enum change_value kind = flags >> VALUE_SHIFT & 3u;
     uint64_t step = flags >> STEP_SHIFT;
     if (step == STEP_FOLLOWS)
-        step = get_number(&reader);
+        step = change_get_number(&reader);
     if (flags & HAS_TIME)
         place->time_ms = wire_get_u64(&reader);
     place->ordinal = step ? 1 : place->ordinal + 1;
@@ -200,7 +176,7 @@ int change_read(struct bytes block, size_t *at, struct change_place *place,
                                   .kind = has_lineage(what) ? KIND_MASK - what : what,
                                   .time_ms = place->time_ms,
                                   .author_id = place->author_id};
-    ret_change->key.length = get_number(&reader);
+    ret_change->key.length = change_get_number(&reader);
     ret_change->key.bytes = wire_get_bytes(&reader, ret_change->key.length);
     if (kind)
         read_value(block, &reader, kind, place, ret_change);

@@ -54,6 +54,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
+#include "common/wire.h"
 #include "proto/reads/lineage.h"
 #include "storaged/tree/record.h"
 
@@ -143,6 +144,29 @@ struct change_key change_key_of(uint64_t revision, uint32_t ordinal);
 struct bytes change_blocks_begin(void);
 /* Before the first change of the block with this key. */
 struct change_place change_place_of(const uint8_t *key);
+
+/* Numbers of variable size. */
+static inline void change_put_number(struct buffer *into, uint64_t number)
+{
+    for (; number > 0x7f; number >>= 7)
+        wire_put_u8(into, (uint8_t)(number | 0x80));
+    wire_put_u8(into, (uint8_t)number);
+}
+
+static inline uint64_t change_get_number(struct wire_reader *reader)
+{
+    uint64_t number = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+        const uint8_t *byte = wire_get_bytes(reader, 1);
+        if (!byte)
+            break;
+        number |= (uint64_t)(*byte & 0x7f) << shift;
+        if (!(*byte & 0x80))
+            return number;
+    }
+    reader->failed = true;
+    return 0;
+}
 
 /* Appends the change, whose revision and ordinal follow *place, and updates *place. Returns false if
  * the block would exceed CHANGE_BLOCK_BYTES_MAX; then nothing has changed. */

@@ -154,19 +154,23 @@ int change_cursor_seek(struct change_cursor *cursor, const struct view *view, ui
     return code ? code : seek_in_block(cursor, revision, skip);
 }
 
-int change_cursor_next(struct change_cursor *cursor, struct change *ret_change)
+int change_cursor_skip(struct change_cursor *cursor, unsigned skipped, struct change *ret_change)
 {
     struct tree_record record;
     int code = cursor_peek(&cursor->block, &record);
     while (!code) {
         code = change_read(record.value, &cursor->at, &cursor->last, ret_change);
-        if (code <= 0)
+        if (code < 0 || (!code && !skipped--))
             return code;
-        code = enter_next_block(cursor);
-        if (!code)
+        if (code && !(code = enter_next_block(cursor)))
             code = cursor_peek(&cursor->block, &record);
     }
     return code;
+}
+
+int change_cursor_next(struct change_cursor *cursor, struct change *ret_change)
+{
+    return change_cursor_skip(cursor, 0, ret_change);
 }
 
 int change_cursor_load(struct change_cursor *cursor, struct change *change)

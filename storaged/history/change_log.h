@@ -17,6 +17,11 @@ struct log_position {
     uint32_t ordinal;
 };
 
+static inline bool log_position_is_before(struct log_position a, struct log_position b)
+{
+    return a.revision < b.revision || (a.revision == b.revision && a.ordinal < b.ordinal);
+}
+
 /* A position in the history of a read view, which moves forward. It stays valid as long as the view
  * is open, and needs no cleanup. The bytes of a change are valid until the end of the current turn
  * of the event loop. */
@@ -76,6 +81,8 @@ int change_cursor_seek(struct change_cursor *cursor, const struct view *view, ui
                        uint32_t skip);
 /* Returns the change after the cursor and advances the cursor. authors_load reads its author. */
 int change_cursor_next(struct change_cursor *cursor, struct change *ret_change);
+/* The same for the change after so many others. */
+int change_cursor_skip(struct change_cursor *cursor, unsigned skipped, struct change *ret_change);
 /* Reads old_value if it is in an overflow run. The change must be the one that was returned last. */
 int change_cursor_load(struct change_cursor *cursor, struct change *change);
 /* Reads old_revision and old_value of one change. */

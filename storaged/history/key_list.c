@@ -124,15 +124,16 @@ void key_list_insert(struct key_list *list, struct key_entry *entry)
     block->entries[place.slot] = entry;
     block->count++;
     list->entries++;
-    list->key_bytes += entry->key.length;
+    list->bytes += entry->key.length + entry->extra_bytes;
 }
 
 static void remove_blocks(struct key_list *list, unsigned from, unsigned count)
 {
     for (unsigned i = from; i < from + count; i++) {
         for (unsigned k = 0; k < list->blocks[i]->count; k++) {
-            list->key_bytes -= list->blocks[i]->entries[k]->key.length;
-            free(list->blocks[i]->entries[k]);
+            struct key_entry *entry = list->blocks[i]->entries[k];
+            list->bytes -= entry->key.length + entry->extra_bytes;
+            free(entry);
         }
         list->entries -= list->blocks[i]->count;
         free(list->blocks[i]);

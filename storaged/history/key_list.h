@@ -7,6 +7,7 @@
 /* The first member of what the list contains, which is allocated with malloc. */
 struct key_entry {
     struct bytes key;
+    size_t extra_bytes; /* that count like the key */
 };
 
 struct key_block;
@@ -14,7 +15,7 @@ struct key_block;
 struct key_list {
     struct key_block **blocks; /* none of them is empty */
     unsigned count, capacity;
-    size_t entries, key_bytes; /* in all blocks */
+    size_t entries, bytes; /* in all blocks; the bytes of keys and `extra_bytes` */
 };
 
 /* These functions return NULL if there is no such key. */

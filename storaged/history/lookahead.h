@@ -21,11 +21,6 @@
 #define LOOKAHEAD_BUCKETS 1024u
 #define LOOKAHEAD_SIZES 64u
 
-static inline bool log_position_is_before(struct log_position a, struct log_position b)
-{
-    return a.revision < b.revision || (a.revision == b.revision && a.ordinal < b.ordinal);
-}
-
 struct lookahead_change {
     struct change change; /* without the replaced value; with the lease if `replaced_by` is set */
     struct log_position replaced_by; /* the next change of the key; zeros: it was not read */

@@ -6,32 +6,13 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Changes that one step reads at most. Adding a key takes as long as reading ADD_CHANGES. */
 #define STEP_CHANGES 512u
 #define ADD_CHANGES 8u
 /* Without the key, but with malloc's header and the place in the list. */
 #define ENTRY_BYTES (sizeof(struct overlay_key) + 32)
-
-/* ---- spans ---- */
-
-bool span_outlasts(const struct span *span, const struct span *part)
-{
-    return span->is_reverse ? bound_starts_earlier(&span->start, &part->start)
-                            : bound_ends_earlier(&part->end, &span->end);
-}
-
-static bool covers_beginning(const struct span *part, const struct span *span)
-{
-    if (part->at != span->at || part->at_changes != span->at_changes ||
-        part->is_reverse != span->is_reverse)
-        return false;
-    if (span->is_reverse)
-        return !bound_ends_earlier(&part->end, &span->end) &&
-               bound_is_before(bound_bytes(&part->start), &span->end);
-    return !bound_starts_earlier(&span->start, &part->start) &&
-           bound_is_before(bound_bytes(&span->start), &part->end);
-}
 
 static bool is_one_key(const struct span *span)
 {
@@ -42,9 +23,20 @@ static bool is_one_key(const struct span *span)
 
 /* ---- memory ---- */
 
+static size_t copied_bytes(const struct change *change)
+{
+    struct bytes value = change->old_value;
+    return value.bytes && value.length <= OVERLAY_VALUE_BYTES_MAX ? value.length : 0;
+}
+
+size_t overlay_bytes_for(const struct change *change)
+{
+    return ENTRY_BYTES + change->key.length + copied_bytes(change);
+}
+
 static size_t bytes_of(const struct overlay *overlay)
 {
-    return overlay->keys.entries * ENTRY_BYTES + overlay->keys.key_bytes;
+    return overlay->keys.entries * ENTRY_BYTES + overlay->keys.bytes;
 }
 
 static void overlay_free(struct overlay *overlay)
@@ -54,7 +46,26 @@ static void overlay_free(struct overlay *overlay)
     overlays->unused_count--;
     overlays->bytes -= bytes_of(overlay);
     key_list_free(&overlay->keys);
+    if (overlay->partition && !--overlay->partition->users) {
+        overlays->bytes -= overlay->partition->bytes;
+        partition_free(overlay->partition);
+    }
     free(overlay);
+}
+
+/* The parts are smaller than the overlay has become, because they differ in size. */
+static void begin_partition(struct overlay *overlay)
+{
+    struct overlays *overlays = overlay->owner;
+    size_t part_bytes =
+        MIN(bytes_of(overlay) / 3 * 2, overlays->all_bytes_max / (OVERLAY_PARTS_KEPT + 2));
+    overlays->bytes -= bytes_of(overlay);
+    key_list_free(&overlay->keys);
+    overlay->read.log = span_log_begin(&overlay->span);
+    overlay->scouted_changes = 0;
+    overlay->partition = partition_new(&overlay->span, overlays->parts_max, part_bytes);
+    overlay->partition->users = 1;
+    overlays->bytes += overlay->partition->bytes;
 }
 
 static void drop_farther_half(struct overlay *overlay)
@@ -70,6 +81,29 @@ static void drop_farther_half(struct overlay *overlay)
         bound_set_after(&span->end, key_list_last_before(keys, (struct bytes){0})->key);
 }
 
+/* The size of the overlay or of its partition, whichever is larger and can shrink; 0: neither can. */
+static size_t shrinkable_bytes(const struct overlay *overlay)
+{
+    const struct partition *partition = overlay->partition;
+    bool has_parts =
+        partition && partition->is_sampled && partition->dropped_count < partition->count;
+    return MAX(overlay->keys.count > 1 ? bytes_of(overlay) : 0, has_parts ? partition->bytes : 0);
+}
+
+static void shrink(struct overlay *overlay)
+{
+    struct partition *partition = overlay->partition;
+    if (!partition) {
+        begin_partition(overlay);
+    } else if (overlay->keys.count > 1 && shrinkable_bytes(overlay) == bytes_of(overlay)) {
+        drop_farther_half(overlay);
+    } else {
+        overlay->owner->bytes -= partition->bytes;
+        partition_shrink(partition);
+        overlay->owner->bytes += partition->bytes;
+    }
+}
+
 /* NULL: none can shrink. */
 static struct overlay *find_largest(const struct overlays *overlays)
 {
@@ -77,20 +111,24 @@ static struct overlay *find_largest(const struct overlays *overlays)
     size_t bytes = overlays->each_bytes_min;
     TAILQ_FOREACH(overlay, &overlays->list, link)
     {
-        if (bytes_of(overlay) > bytes && overlay->keys.count > 1) {
+        if (shrinkable_bytes(overlay) > bytes) {
             largest = overlay;
-            bytes = bytes_of(overlay);
+            bytes = shrinkable_bytes(overlay);
         }
     }
     return largest;
 }
 
-static void free_least_recent(struct overlays *overlays)
+/* Frees an unused overlay of this partition, or with nullptr, of any. Returns false if there is none. */
+static bool free_least_recent(struct overlays *overlays, const struct partition *partition)
 {
     struct overlay *overlay = TAILQ_FIRST(&overlays->list);
-    while (overlay->users)
+    while (overlay && (overlay->users || (partition && overlay->partition != partition)))
         overlay = TAILQ_NEXT(overlay, link);
+    if (!overlay)
+        return false;
     overlay_free(overlay);
+    return true;
 }
 
 /* An unused overlay is mostly that of a list between two pages. If it were freed, lists would take turns
@@ -98,15 +136,18 @@ static void free_least_recent(struct overlays *overlays)
 static void limit_memory(struct overlay *grown)
 {
     struct overlays *overlays = grown->owner;
-    if (bytes_of(grown) > overlays->each_bytes_max && grown->keys.count > 1)
-        drop_farther_half(grown);
-    if (overlays->bytes <= overlays->all_bytes_max)
-        return;
-    struct overlay *largest = find_largest(overlays);
-    if (largest)
-        drop_farther_half(largest);
-    else if (overlays->unused_count)
-        free_least_recent(overlays);
+    if (shrinkable_bytes(grown) > overlays->each_bytes_max)
+        shrink(grown);
+    while (overlays->bytes > overlays->all_bytes_max) {
+        struct overlay *largest = find_largest(overlays);
+        const struct partition *partition = largest ? largest->partition : nullptr;
+        if (partition && partition->users > 2 && free_least_recent(overlays, partition))
+            continue; /* a list needs at most two parts at a time */
+        if (largest)
+            shrink(largest);
+        else if (!free_least_recent(overlays, nullptr))
+            return;
+    }
 }
 
 /* ---- collecting ---- */
@@ -121,8 +162,10 @@ static void note_growth(struct key_growth *growth, const struct change *change)
 
 static void add(struct overlay *overlay, const struct change *change)
 {
-    struct overlay_key *added = memory_new(sizeof(*added) + change->key.length);
-    *added = (struct overlay_key){.entry.key = {added->bytes, change->key.length},
+    struct bytes value = {change->old_value.bytes,
+                          overlay->span.is_growth ? 0 : copied_bytes(change)};
+    struct overlay_key *added = memory_new(sizeof(*added) + change->key.length + value.length);
+    *added = (struct overlay_key){.entry = {{added->bytes, change->key.length}, value.length},
                                   .revision = change->revision,
                                   .ordinal = change->ordinal,
                                   .old_value_bytes = (uint32_t)change->old_value.length,
@@ -133,32 +176,26 @@ static void add(struct overlay *overlay, const struct change *change)
         note_growth(&added->growth, change);
     }
     memcpy(added->bytes, change->key.bytes, change->key.length);
+    if (value.length)
+        memcpy(added->bytes + change->key.length, value.bytes, value.length);
     key_list_insert(&overlay->keys, &added->entry);
-    overlay->owner->bytes += ENTRY_BYTES + change->key.length;
+    overlay->owner->bytes += ENTRY_BYTES + change->key.length + value.length;
     limit_memory(overlay);
 }
 
-/* Whether it is the first change of a key in the span. The revision of the replaced record mostly
- * tells this without a search. */
-static bool is_first(const struct overlay *overlay, const struct change *change)
+/* Returns the work, in changes. The revision of the replaced record mostly tells without a search that
+ * the change is the first one of its key. */
+static unsigned take(struct overlay *overlay, const struct change *change)
 {
     const struct span *span = &overlay->span;
-    if (change->old_revision > span->at + (span->at_changes > 0) ||
-        !bound_is_before(change->key, &span->end) || !bound_is_from(change->key, &span->start))
-        return false;
-    return (change->old_revision && change->old_revision <= span->at) ||
-           !key_list_find(&overlay->keys, change->key);
-}
-
-/* Every change of a key counts, not only the first. Returns the work, in changes. */
-static unsigned add_growth(struct overlay *overlay, const struct change *change)
-{
-    const struct span *span = &overlay->span;
-    if (!bound_is_before(change->key, &span->end) || !bound_is_from(change->key, &span->start))
+    if (!span_may_need(span, change))
         return 0;
-    struct overlay_key *known = (struct overlay_key *)key_list_find(&overlay->keys, change->key);
+    bool is_first = !span->is_growth && change->old_revision && change->old_revision <= span->at;
+    struct key_entry *known = is_first ? nullptr : key_list_find(&overlay->keys, change->key);
+    if (known && !span->is_growth)
+        return 0;
     if (known)
-        note_growth(&known->growth, change);
+        note_growth(&((struct overlay_key *)known)->growth, change);
     else
         add(overlay, change);
     return ADD_CHANGES;
@@ -171,7 +208,7 @@ static int find_one_key(struct overlay *overlay, const struct view *view)
     struct tree_record current;
     if (overlay->keys.entries)
         return 0;
-    if (overlay->read.ordinal)
+    if (overlay->read.log.ordinal)
         return PAST_IS_UNKNOWN;
     unsigned cost = 0;
     int code = past_find(view, bound_bytes(&overlay->span.start), overlay->span.at, &change,
@@ -181,32 +218,69 @@ static int find_one_key(struct overlay *overlay, const struct view *view)
     return code == PAST_IS_CURRENT ? 0 : code;
 }
 
+/* Lists the new changes of all parts. When the partition is complete for the first time, the overlay gets
+ * its part, whose pages no scout has named yet. */
+static int update_partition(struct overlay *overlay, const struct view *view)
+{
+    struct overlays *overlays = overlay->owner;
+    struct partition *partition = overlay->partition;
+    overlays->bytes -= partition->bytes;
+    int code = partition_read(partition, view, STEP_CHANGES, &overlays->changes_read);
+    overlays->bytes += partition->bytes;
+    limit_memory(overlay);
+    if (code || overlay->part)
+        return code;
+    overlay->part = partition_cut(partition, &overlay->span);
+    return -EAGAIN;
+}
+
+static bool follows_part(const struct overlay *overlay)
+{
+    return overlay->part && !overlay->part->is_dropped;
+}
+
+/* Reads the next change that may concern the overlay, and moves *at, also if that fails. The cursor must be
+ * at that place, unless *cost is 0. */
+static int read_next(const struct overlay *overlay, const struct view *view,
+                     struct change_cursor *cursor, struct overlay_place *at, unsigned *cost,
+                     struct change *ret_change)
+{
+    if (follows_part(overlay) && at->part_offset == overlay->part->changes.length)
+        return CURSOR_END;
+    unsigned skipped =
+        follows_part(overlay) ? part_next(overlay->part, &at->part_offset, &at->log) : 0;
+    bool jumps = skipped == PART_JUMPS;
+    int code =
+        jumps || !*cost ? change_cursor_seek(cursor, view, at->log.revision, at->log.ordinal) : 0;
+    *cost += jumps ? PAST_SEEK_COST : 1 + skipped / 2;
+    if (!code)
+        code = change_cursor_skip(cursor, jumps ? 0 : skipped, ret_change);
+    if (!code)
+        at->log = (struct log_position){ret_change->revision, ret_change->ordinal};
+    return code;
+}
+
 /* Reads the changes since the last call. Returns -EAGAIN if there are more. */
 static int collect(struct overlay *overlay, const struct view *view)
 {
     struct change_cursor cursor;
     struct change change;
+    const struct partition *partition = overlay->partition;
     bool is_one = is_one_key(&overlay->span);
     int code = is_one ? find_one_key(overlay, view) : PAST_IS_UNKNOWN;
     if (code != PAST_IS_UNKNOWN)
         return code;
-    code = change_cursor_seek(&cursor, view, overlay->read.revision, overlay->read.ordinal);
-    for (unsigned cost = 0; !code && cost < STEP_CHANGES; cost++) {
-        code = change_cursor_next(&cursor, &change);
+    code = partition ? update_partition(overlay, view) : 0;
+    for (unsigned cost = 0; !code && cost < STEP_CHANGES && overlay->partition == partition;) {
+        struct overlay_place at = overlay->read;
+        code = read_next(overlay, view, &cursor, &at, &cost, &change);
         if (code)
             break;
-        overlay->read = (struct log_position){change.revision, change.ordinal};
+        overlay->read = at;
         overlay->scouted_changes -= overlay->scouted_changes > 0;
         overlay->owner->changes_read++;
-        if (overlay->span.is_growth) {
-            cost += add_growth(overlay, &change);
-            continue;
-        }
-        if (!is_first(overlay, &change))
-            continue;
-        add(overlay, &change);
-        cost += ADD_CHANGES;
-        if (is_one)
+        cost += take(overlay, &change);
+        if (is_one && overlay->keys.entries)
             return 0;
     }
     return code ? (code == CURSOR_END ? 0 : code) : -EAGAIN;
@@ -220,7 +294,7 @@ static struct overlay *find(const struct overlays *overlays, const struct span *
     struct overlay *overlay, *best = NULL;
     TAILQ_FOREACH(overlay, &overlays->list, link)
     {
-        if (overlay->is_shared && !span->is_growth && covers_beginning(&overlay->span, span) &&
+        if (overlay->is_shared && !span->is_growth && span_covers_beginning(&overlay->span, span) &&
             is_one_key(&overlay->span) == is_one_key(span) &&
             (!best || span_outlasts(&overlay->span, &best->span)))
             best = overlay;
@@ -228,22 +302,41 @@ static struct overlay *find(const struct overlays *overlays, const struct span *
     return best;
 }
 
+/* `last` is the previous overlay of the scan, or nullptr. */
+static struct partition *find_partition(const struct overlays *overlays, const struct span *span,
+                                        const struct overlay *last)
+{
+    struct overlay *overlay;
+    TAILQ_FOREACH(overlay, &overlays->list, link)
+    {
+        if ((overlay == last || (overlay->is_shared && !span->is_growth)) && overlay->part &&
+            partition_covers(overlay->partition, span))
+            return overlay->partition;
+    }
+    return nullptr;
+}
+
 /* The overlay of a single key is mostly cheap to make, and must not displace others. It is shared only
  * if it needs a long search, which the next call then continues. */
-static struct overlay *hold(struct overlays *overlays, const struct span *span)
+static struct overlay *hold(struct overlays *overlays, const struct span *span,
+                            const struct overlay *last)
 {
     struct overlay *overlay = find(overlays, span);
     if (overlay) {
         overlays->unused_count -= !overlay->users++;
         return overlay;
     }
+    struct partition *partition = is_one_key(span) ? nullptr : find_partition(overlays, span, last);
     overlay = memory_new(sizeof(*overlay));
     *overlay = (struct overlay){.span = *span,
                                 .owner = overlays,
                                 .users = 1,
                                 .is_shared = !is_one_key(span) && !span->is_growth,
-                                .read = {span->at + 1, span->at_changes}};
+                                .read.log = span_log_begin(span),
+                                .partition = partition};
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
+    if (partition && ++partition->users > OVERLAY_PARTS_KEPT)
+        (void)free_least_recent(overlays, partition);
     return overlay;
 }
 
@@ -251,10 +344,11 @@ static struct overlay *hold(struct overlays *overlays, const struct span *span)
 int overlay_prepare(struct overlays *overlays, struct overlay **held, const struct span *span,
                     const struct view *view)
 {
-    if (*held && !covers_beginning(&(*held)->span, span))
-        overlay_release(held);
-    if (!*held)
-        *held = hold(overlays, span);
+    struct overlay *last = *held;
+    if (!last || !span_covers_beginning(&last->span, span)) {
+        *held = hold(overlays, span, last);
+        overlay_release(&last);
+    }
     int code = collect(*held, view);
     if (code == -EAGAIN && is_one_key(span))
         (*held)->is_shared = true;
@@ -268,7 +362,7 @@ static bool scout_one_key(const struct overlay *overlay, const struct span *span
     struct change change;
     struct tree_record record;
     unsigned cost = 0;
-    if (overlay && (overlay->keys.entries || overlay->read.ordinal))
+    if (overlay && (overlay->keys.entries || overlay->read.log.ordinal))
         return overlay->keys.entries;
     int code = past_find(view, bound_bytes(&span->start), span->at, &change, &record, &cost);
     if (!code)
@@ -276,20 +370,47 @@ static bool scout_one_key(const struct overlay *overlay, const struct span *span
     return code != PAST_IS_UNKNOWN;
 }
 
+/* Returns whether the step will get to the end of the partition and of the part. After a missing page, it
+ * goes on from a nearby place, to name many pages at once. */
+static bool scout_part(const struct overlay *overlay, const struct view *view)
+{
+    struct change_cursor cursor;
+    struct change change;
+    struct log_position listed = overlay->partition->read.log;
+    struct overlay_place at = overlay->read;
+    if (change_log_scout(view, &listed, STEP_CHANGES, (struct bytes){}) >= STEP_CHANGES ||
+        !overlay->part)
+        return false;
+    for (unsigned all = 0, cost = 0; follows_part(overlay);) {
+        if (all + cost >= STEP_CHANGES)
+            return false;
+        int code = read_next(overlay, view, &cursor, &at, &cost, &change);
+        if (code == CURSOR_END)
+            break;
+        all += ADD_CHANGES + (code ? cost : 0);
+        cost = code ? 0 : cost;
+    }
+    return true;
+}
+
 /* A step that adds keys reads far fewer changes than it may, so one scout serves several steps. */
 bool overlay_scout(const struct overlays *overlays, struct overlay **held, const struct span *span,
                    const struct view *view)
 {
-    if (!*held || !covers_beginning(&(*held)->span, span))
+    if (!*held || !span_covers_beginning(&(*held)->span, span))
         *held = find(overlays, span);
     struct overlay *overlay = *held;
-    struct log_position first = {span->at + 1, span->at_changes};
+    struct log_position first = span_log_begin(span);
     if (is_one_key(span) && scout_one_key(overlay, span, view))
         return true;
     if (!overlay)
         return change_log_scout(view, &first, STEP_CHANGES, (struct bytes){0}) < STEP_CHANGES;
+    if (overlay->partition && !scout_part(overlay, view))
+        return false;
+    if (follows_part(overlay))
+        return true;
     if (!overlay->scouted_changes)
-        overlay->scouted = overlay->read;
+        overlay->scouted = overlay->read.log;
     if (overlay->scouted_changes < STEP_CHANGES)
         overlay->scouted_changes +=
             change_log_scout(view, &overlay->scouted, STEP_CHANGES, (struct bytes){0});
@@ -311,14 +432,15 @@ void overlay_release(struct overlay **held)
     TAILQ_REMOVE(&overlays->list, overlay, link);
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
     if (overlays->unused_count > OVERLAYS_UNUSED_MAX)
-        free_least_recent(overlays);
+        (void)free_least_recent(overlays, nullptr);
 }
 
 void overlays_init(struct overlays *overlays)
 {
     *overlays = (struct overlays){.each_bytes_min = OVERLAY_BYTES_MIN,
                                   .each_bytes_max = OVERLAY_BYTES_MAX,
-                                  .all_bytes_max = sizing_of(SIZING_HISTORY_INDEX_BYTES)};
+                                  .all_bytes_max = sizing_of(SIZING_HISTORY_INDEX_BYTES),
+                                  .parts_max = OVERLAY_PARTS};
     TAILQ_INIT(&overlays->list);
 }
 

@@ -5,21 +5,26 @@
  * requests for the same state, so an overlay outlives its scan, and other scans share it. Each of them
  * only adds the changes that are new.
  *
- * If too many keys were changed, an overlay covers only the nearer part of its range. */
+ * If too many keys were changed, the range gets a partition (partition.h), and each part an overlay. */
 #pragma once
 
-#include "storaged/history/bound.h"
-#include "storaged/history/change_log.h"
 #include "storaged/history/key_list.h"
+#include "storaged/history/partition.h"
 
 #include <sys/queue.h>
 
-/* An overlay may always have MIN, and at most MAX, about 120,000 keys. While all together exceed
- * SIZING_HISTORY_INDEX_BYTES, the largest one shrinks. It then covers less, and the rest of its range
- * needs another pass over the log. */
+/* An overlay or a partition may always have MIN, and at most MAX: about 100,000 keys, or the places of 3
+ * million changes. While all together exceed SIZING_HISTORY_INDEX_BYTES, the largest one shrinks. An
+ * overlay does so by getting a partition. If it has one, it drops its farther half, and so does a
+ * partition. The changes of that half must then be read again. */
 #define OVERLAY_BYTES_MIN (1u << 20)
 #define OVERLAY_BYTES_MAX (16u << 20)
 #define OVERLAYS_UNUSED_MAX 64u /* then the least recently used one is freed */
+constexpr unsigned OVERLAY_PARTS = 512; /* of a partition, at most */
+/* Of one partition. A page of a list may cross the end of a part, and then counts its keys again. */
+constexpr unsigned OVERLAY_PARTS_KEPT = 4;
+/* A replaced value up to this size is copied, because finding it again would take much longer. */
+constexpr size_t OVERLAY_VALUE_BYTES_MAX = 256;
 
 /* Who has enlarged a key most. What a change has added is known only from the next state of the key. */
 struct key_growth {
@@ -47,18 +52,12 @@ struct overlay_key {
         struct lineage old_lineage;
         struct key_growth growth; /* with span.is_growth */
     };
-    uint8_t bytes[];
+    uint8_t bytes[]; /* the key, and the replaced value if entry.extra_bytes is not 0 */
 };
 
-/* Keys of one state, and the direction in which they are read. */
-struct span {
-    struct range_bound start, end; /* `end` is not included */
-    bool is_reverse;
-    uint64_t at;         /* revision; 0: that of the view */
-    uint32_t at_changes; /* the state includes so many changes of the revision after `at` */
-    /* The state is compared with that of one view, which the reader keeps. Such an overlay is not shared,
-     * because it must not include later changes. */
-    bool is_growth;
+struct overlay_place {
+    struct log_position log;
+    size_t part_offset; /* of the next change in the list of the part */
 };
 
 struct overlay {
@@ -71,8 +70,11 @@ struct overlay {
     struct overlays *owner;
     unsigned users;
     bool is_shared;
-    struct log_position read, scouted; /* how far the steps and the scouts have got */
+    struct overlay_place read;         /* how far the steps have got */
+    struct log_position scouted;       /* how far the scouts have got */
     unsigned scouted_changes;          /* between both; 0: the scouts are not ahead */
+    struct partition *partition;       /* or nullptr */
+    const struct part *part;           /* nullptr until the partition is complete */
 };
 
 struct overlays {
@@ -80,8 +82,12 @@ struct overlays {
     size_t bytes;
     unsigned unused_count;
     size_t each_bytes_min, each_bytes_max, all_bytes_max;
+    unsigned parts_max;
     uint64_t changes_read; /* so far */
 };
+
+/* The memory that the key of this change takes in an overlay. */
+size_t overlay_bytes_for(const struct change *change);
 
 void overlays_init(struct overlays *overlays);
 /* Frees the unused overlays. The others are no longer shared, and end with their last user. */
@@ -97,6 +103,3 @@ int overlay_prepare(struct overlays *overlays, struct overlay **held, const stru
 bool overlay_scout(const struct overlays *overlays, struct overlay **held, const struct span *span,
                    const struct view *view);
 void overlay_release(struct overlay **held);
-
-/* Whether `span` continues after `part`, in its direction. */
-bool span_outlasts(const struct span *span, const struct span *part);

@@ -271,6 +271,10 @@ int range_peek(struct range *range, struct tree_record *ret_record)
 int range_load(struct range *range, struct tree_record *record)
 {
     const struct overlay_key *changed = range->next_changed;
+    if (range->is_old && changed->entry.extra_bytes) {
+        record->value.bytes = changed->bytes + changed->entry.key.length;
+        return 0;
+    }
     if (range->is_old)
         return past_load(range->cursor.view, changed->revision, changed->ordinal, record);
     cursor_prefetch(&range->cursor, range->span.is_reverse ? BACKWARD : FORWARD);

@@ -109,4 +109,5 @@ UNUSED static void caller_shrink_overlays(struct caller *caller)
     overlays->each_bytes_min = 32u << 10;
     overlays->each_bytes_max = 64u << 10;
     overlays->all_bytes_max = 256u << 10;
+    overlays->parts_max = 16;
 }

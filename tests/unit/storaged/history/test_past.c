@@ -321,7 +321,7 @@ START_TEST(test_past_of_many_keys_is_read_in_windows)
         struct wanted wanted = {.at = at - i, .until = keys_count, .after = -1, .flags = flags[i]};
         uint64_t before = caller_overlays(&caller)->changes_read;
         ck_assert(check_scan(&wanted, 0));
-        ck_assert_uint_gt(caller_overlays(&caller)->changes_read - before, 4 * keys_count);
+        ck_assert_uint_gt(caller_overlays(&caller)->changes_read - before, 2 * keys_count);
         ck_assert_uint_le(caller_overlays(&caller)->bytes, caller_overlays(&caller)->all_bytes_max);
     }
     caller_close(&caller);

@@ -48,6 +48,44 @@ START_TEST(test_past_pages_read_the_log_and_count_the_keys_once)
 }
 END_TEST
 
+/* The changed keys need ten times the memory of an overlay. They were written in order, or scattered. */
+START_TEST(test_past_pages_of_a_mass_change_take_each_change_three_times)
+{
+    enum { KEYS = 40000, PAGE = 500 };
+    uint8_t key[LIMIT_KEY_BYTES_CAP];
+    caller_open(&caller);
+    struct store *store = caller_store(&caller);
+    struct overlays *overlays = caller_overlays(&caller);
+    overlays->each_bytes_max = 512u << 10;
+    count_versions();
+    forget_everything(KEYS);
+    has_lineage = true;
+    for (unsigned i = 0; i < KEYS; i++)
+        (void)put(store, key, key_of(i, key), model_add(i, WATCH_PUT, 10), 10);
+    for (unsigned stride = 1; stride <= 7919; stride += 7918) {
+        uint64_t at = store_applied_index(store);
+        for (unsigned i = 0, number = 0; i < KEYS; i++, number = (number + stride) % KEYS)
+            if (i % 7 == 0)
+                delete_key(number);
+            else
+                (void)put(store, key, key_of(number, key), model_add(number, WATCH_PUT, 20), 20);
+        struct wanted page = first_page(at, PAGE);
+        struct wanted reverse = {.at = at, .until = KEYS, .after = -1, .flags = SCAN_REVERSE};
+        overlays->changes_read = 0;
+        ck_assert(check_scan(&reverse, 0));
+        ck_assert_uint_lt(overlays->changes_read, 3 * KEYS + KEYS / 4);
+        overlays->changes_read = 0;
+        do
+            ck_assert(check_scan(&page, 0));
+        while (turn_pages(&page, PAGE));
+        ck_assert_uint_lt(overlays->changes_read, 5 * KEYS); /* the first page counts all keys */
+        overlays_forget(overlays);
+        ck_assert_uint_eq(overlays->bytes, 0);
+    }
+    caller_close(&caller);
+}
+END_TEST
+
 /* Together, they want more memory than the cache has. Each still reads the log only once for many
  * pages. */
 START_TEST(test_past_pages_of_several_revisions_take_turns)
@@ -154,5 +192,6 @@ START_TEST(test_past_lists_compete_for_the_cache)
 END_TEST
 
 UNIT_MAIN("past_pages", test_past_pages_read_the_log_and_count_the_keys_once,
+          test_past_pages_of_a_mass_change_take_each_change_three_times,
           test_past_pages_of_several_revisions_take_turns, test_past_pages_outlast_their_overlay,
           test_past_lists_compete_for_the_cache)
