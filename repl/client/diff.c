@@ -1,126 +1,128 @@
-/* Runs the program diff, which every Debian system has: it finds small differences in long texts,
- * and other programs can read its output. All files exist only in memory. */
+/* The output is that of `diff -u`, so other programs can read it. Starting that program for each
+ * key would take most of the time of a plan. */
 #include "repl/client/diff.h"
 
-#include "common/file.h"
+#include "repl/client/line_match.h"
 
-#include <errno.h>
-#include <spawn.h>
-#include <stdbool.h>
-#include <stdio.h>
-#include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
-struct shown_side {
-    struct buffer label; /* one line that ends with a NUL */
-    struct buffer text;
+constexpr size_t CONTEXT_LINES = 3; /* before and after a change */
+
+/* A line of each side. */
+struct place {
+    size_t of[2];
 };
 
-static bool ends_line(const struct buffer *text)
+static bool is_changed(const struct lines lines[2], struct place at, unsigned side)
 {
-    return text->length && text->bytes[text->length - 1] == '\n';
+    return at.of[side] < lines[side].count && lines[side].each[at.of[side]].is_changed;
 }
 
-static int write_text(int fd, const struct buffer *text, bool adds_newline)
+static struct place forward(struct place at, size_t count)
 {
-    int code = file_write_at("diff.write", fd, text->bytes, text->length, 0);
-    if (!code && adds_newline && text->length)
-        code = file_write_at("diff.write", fd, "\n", 1, text->length);
-    return code;
+    return (struct place){{at.of[0] + count, at.of[1] + count}};
 }
 
-static int read_output(int fd, struct buffer *into)
+static size_t count_unchanged(const struct lines lines[2], struct place from)
 {
-    uint64_t bytes;
-    int code = file_size(fd, &bytes);
-    if (!code)
-        code = file_read_at("diff.read", fd, buffer_reserve(into, bytes), bytes, 0);
-    if (!code)
-        into->length += bytes;
-    return code;
+    struct place at = from;
+    while (at.of[0] < lines[0].count && !is_changed(lines, at, 0) && !is_changed(lines, at, 1))
+        at = forward(at, 1);
+    return at.of[0] - from.of[0];
 }
 
-/* Waits until the program ends. Its exit code is 0 or 1 if it has compared the files. */
-static int run(char *const words[], int output)
+static bool is_end(const struct lines lines[2], struct place at)
 {
-    posix_spawn_file_actions_t actions;
-    pid_t pid;
-    int status;
-    int code = posix_spawn_file_actions_init(&actions);
-    if (code)
-        return -code;
-    code = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    if (!code)
-        code = posix_spawnp(&pid, words[0], &actions, NULL, words, environ);
-    (void)posix_spawn_file_actions_destroy(&actions);
-    if (code)
-        return -code;
-    while (waitpid(pid, &status, 0) < 0)
-        if (errno != EINTR)
-            return -errno;
-    return WIFEXITED(status) && WEXITSTATUS(status) <= 1 ? 0 : -EIO;
+    return at.of[0] == lines[0].count && at.of[1] == lines[1].count;
 }
 
-/* The files 0 and 1 contain the texts, and the last one receives the output. */
-static int compare(const struct shown_side sides[2], const int files[3], struct buffer *into)
+/* `at` is the first change of a hunk. Changes whose contexts touch belong to the same hunk. */
+static struct place end_of_hunk(const struct lines lines[2], struct place at)
 {
-    char paths[2][32];
-    char *const words[] = {"diff",
-                           "-u",
-                           "--text",
-                           "--label",
-                           (char *)sides[0].label.bytes,
-                           "--label",
-                           (char *)sides[1].label.bytes,
-                           paths[0],
-                           paths[1],
-                           NULL};
-    /* Otherwise diff would say that neither has a newline at the end. */
-    bool adds_newline = !ends_line(&sides[0].text) && !ends_line(&sides[1].text);
-    int code = 0;
-    for (unsigned i = 0; i < 2 && !code; i++) {
-        snprintf(paths[i], sizeof(paths[i]), "/dev/fd/%d", files[i]);
-        code = write_text(files[i], &sides[i].text, adds_newline);
+    for (;;) {
+        for (unsigned side = 0; side < 2; side++)
+            while (is_changed(lines, at, side))
+                at.of[side]++;
+        size_t unchanged = count_unchanged(lines, at);
+        if (unchanged > 2 * CONTEXT_LINES || is_end(lines, forward(at, unchanged)))
+            return forward(at, MIN(unchanged, CONTEXT_LINES));
+        at = forward(at, unchanged);
     }
-    if (!code)
-        code = run(words, files[2]);
-    return code ? code : read_output(files[2], into);
 }
 
-static struct shown_side show(const struct display *display, struct bytes key,
-                              const struct diff_side *side)
+static bool ends_line(struct bytes text)
 {
-    struct shown_side shown = {};
-    display_append_escaped((const char *)key.bytes, key.length, false, &shown.label);
-    buffer_append(&shown.label, side->note, strlen(side->note) + 1);
-    if (display->out_is_terminal)
-        display_append_escaped((const char *)side->text.bytes, side->text.length, true,
-                               &shown.text);
-    else
-        buffer_append(&shown.text, side->text.bytes, side->text.length);
-    return shown;
+    return text.length && text.bytes[text.length - 1] == '\n';
 }
 
-int diff_append(const struct display *display, struct bytes key, const struct diff_side sides[2],
-                struct buffer *into, struct error *error)
+static void append_line(char sign, struct bytes text, struct buffer *into)
 {
-    struct shown_side shown[] = {show(display, key, &sides[0]), show(display, key, &sides[1])};
-    int files[3], code = 0;
-    for (unsigned i = 0; i < 3; i++) {
-        files[i] = memfd_create("conure-repl", 0); /* without MFD_CLOEXEC, for the program */
-        if (files[i] < 0)
-            code = -errno;
+    buffer_append(into, &sign, 1);
+    buffer_append(into, text.bytes, text.length);
+    if (!ends_line(text))
+        buffer_printf(into, "\n\\ No newline at end of file\n");
+}
+
+static void append_hunk(const struct lines lines[2], struct place at, struct place end,
+                        struct buffer *into)
+{
+    for (unsigned side = 0; side < 2; side++) {
+        size_t count = end.of[side] - at.of[side];
+        buffer_printf(into, "%s%zu", side ? " +" : "@@ -", at.of[side] + (count > 0));
+        if (count != 1)
+            buffer_printf(into, ",%zu", count);
     }
-    if (!code)
-        code = compare(shown, files, into);
-    for (unsigned i = 0; i < 3; i++)
-        if (files[i] >= 0)
-            file_close(files[i]);
-    for (unsigned i = 0; i < 2; i++) {
-        buffer_free(&shown[i].label);
-        buffer_free(&shown[i].text);
+    buffer_printf(into, " @@\n");
+    for (;; at = forward(at, 1)) {
+        for (unsigned side = 0; side < 2; side++)
+            while (at.of[side] < end.of[side] && is_changed(lines, at, side))
+                append_line(side ? '+' : '-', lines[side].each[at.of[side]++].text, into);
+        if (at.of[0] == end.of[0])
+            return;
+        append_line(' ', lines[0].each[at.of[0]].text, into);
     }
-    return code ? error_set_errno(error, code, "cannot run the program diff") : 0;
+}
+
+static void append_hunks(struct bytes before, struct bytes after, struct buffer *into)
+{
+    struct lines lines[2];
+    line_match(before, after, lines);
+    for (struct place at = {};;) {
+        size_t unchanged = count_unchanged(lines, at);
+        if (is_end(lines, forward(at, unchanged)))
+            break;
+        struct place end = end_of_hunk(lines, forward(at, unchanged));
+        append_hunk(lines, forward(at, unchanged - MIN(unchanged, CONTEXT_LINES)), end, into);
+        at = end;
+    }
+    free(lines[0].each);
+    free(lines[1].each);
+}
+
+void diff_append(const struct display *display, struct bytes key, const struct diff_side sides[2],
+                 struct buffer *into)
+{
+    struct buffer texts[2] = {};
+    /* Otherwise the output would say that neither has a newline at the end. */
+    bool adds_newline = !ends_line(sides[0].text) && !ends_line(sides[1].text);
+    for (unsigned side = 0; side < 2; side++) {
+        struct bytes text = sides[side].text;
+        if (display->out_is_terminal)
+            display_append_escaped((const char *)text.bytes, text.length, true, &texts[side]);
+        else
+            buffer_append(&texts[side], text.bytes, text.length);
+        if (adds_newline && text.length)
+            buffer_append(&texts[side], "\n", 1);
+    }
+    if (bytes_compare(buffer_bytes(&texts[0]), buffer_bytes(&texts[1]))) {
+        for (unsigned side = 0; side < 2; side++) {
+            buffer_printf(into, side ? "+++ " : "--- ");
+            display_append_escaped((const char *)key.bytes, key.length, false, into);
+            buffer_printf(into, "%s\n", sides[side].note);
+        }
+        append_hunks(buffer_bytes(&texts[0]), buffer_bytes(&texts[1]), into);
+    }
+    buffer_free(&texts[0]);
+    buffer_free(&texts[1]);
 }

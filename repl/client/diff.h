@@ -1,7 +1,6 @@
 /* Compares two texts by lines. */
 #pragma once
 
-#include "common/error.h"
 #include "repl/client/display.h"
 
 struct diff_side {
@@ -10,6 +9,6 @@ struct diff_side {
 };
 
 /* Appends what changes from the first value of the key to the second, in the unified format; nothing if they
- * are equal. A terminal gets escaped text. A negative errno if the program diff cannot be run. */
-int diff_append(const struct display *display, struct bytes key, const struct diff_side sides[2],
-                struct buffer *into, struct error *error);
+ * are equal. A terminal gets escaped text. */
+void diff_append(const struct display *display, struct bytes key, const struct diff_side sides[2],
+                 struct buffer *into);

@@ -142,6 +142,9 @@ constexpr unsigned REPL_IMPORT_DEPTH_MAX = LIMIT_KEY_BYTES_CAP / 2;
 #define REPL_BATCH_BYTES (LIMIT_VALUE_BYTES_CAP - (64u << 10))
 /* A plan shows so many lines of each kind to a person, and so many errors. Further ones are counted. */
 #define REPL_PLAN_LINES 100u
+/* diff: the removed and added lines within which it looks for the shortest difference. Beyond them, it continues
+ * from the best place that it has found, so a difference may be longer than necessary. */
+constexpr int REPL_DIFF_EDITS_MAX = 1024;
 /* import without --delete counts so many stored keys that its file lacks. It does not read further ones. */
 #define REPL_EXTRA_KEYS_MAX 1000u
 /* push: links can repeat a folder without end, so more is refused. Each file counts with REPL_PLAN_KEY_BYTES

@@ -53,12 +53,8 @@ static int print_difference(const struct invocation *invocation, const struct ve
     struct diff_side sides[] = {{older->note, buffer_bytes(&older->value)},
                                 {newer->note, buffer_bytes(&newer->value)}};
     struct buffer difference = {}, text = {};
-    struct error error = {""};
-    if (diff_append(&invocation->session->display, word_bytes(&invocation->words[1]), sides,
-                    &difference, &error)) {
-        buffer_free(&difference);
-        return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
-    }
+    diff_append(&invocation->session->display, word_bytes(&invocation->words[1]), sides,
+                &difference);
     if (!invocation->options->json)
         return print_result(invocation, &difference);
     json_begin_object(&text, JSON_ALONE);

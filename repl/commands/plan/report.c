@@ -44,21 +44,6 @@ static void append_one_line(const char *sign, struct bytes value, struct buffer 
     buffer_printf(into, "\n");
 }
 
-/* The lines are only an explanation, so a plan also works without the program diff. */
-static void append_lines(struct report *report, const struct change *change, struct bytes stored,
-                         struct buffer *into)
-{
-    const struct invocation *invocation = report->plan->invocation;
-    struct diff_side sides[] = {{" before", stored}, {" after", change->value}};
-    struct error error = {""};
-    if (!report->lacks_diff &&
-        diff_append(&invocation->session->display, change->key, sides, into, &error)) {
-        report->lacks_diff = true;
-        (void)FAIL(invocation, EXIT_CODE_OK, "values with several lines are not shown: %s",
-                   error.text);
-    }
-}
-
 /* The plan does not keep the stored values. If one has changed since, the write fails anyway. */
 static int append_diff(struct report *report, const struct change *change, struct buffer *into)
 {
@@ -71,7 +56,8 @@ static int append_diff(struct report *report, const struct change *change, struc
     if (exit_code || !is_text(stored) || !is_text(change->value))
         return exit_code;
     if (!is_one_line(stored) || !is_one_line(change->value)) {
-        append_lines(report, change, stored, into);
+        struct diff_side sides[] = {{" before", stored}, {" after", change->value}};
+        diff_append(&invocation->session->display, change->key, sides, into);
         return EXIT_CODE_OK;
     }
     if (exists)

@@ -23,7 +23,6 @@ struct report {
     struct plan *plan;
     struct buffer text; /* that is not printed yet */
     uint64_t counts[LINES_COUNT];
-    bool lacks_diff; /* the program diff cannot be run */
 };
 
 /* These return an exit code after an error was printed. */

@@ -1,9 +1,12 @@
 /* The commands log and diff. */
 #include "tests/unit/repl/fixture.h"
 
+#include "repl/client/limits.h"
+#include "repl/client/line_match.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define OK_AT(revision) "200 OK\r\nX-Conure-Revision: " revision
@@ -127,6 +130,100 @@ START_TEST(test_diff_of_a_deleted_key)
 }
 END_TEST
 
+START_TEST(test_diff_has_the_hunks_of_the_unified_format)
+{
+    static const struct row rows[] = {
+        {"GET /kv?key=k&at=1 ", OK_AT("1"), "a\nb\nc\nd\ne\nf\ng\nh\ni\nj\nk\nl\nm\n"},
+        {"GET /kv?key=k&at=2 ", OK_AT("2"), "b\nc\nd\ne\nf\ng\nH\ni\nj\nk\nl\nm\n"},
+        {"GET /kv?key=k&at=3 ", OK_AT("3"), "b\nc\nd\ne\nf\ng\nh\nm\ni\nj\nk\nl\nm"},
+        {nullptr}};
+    expect(rows, "diff k 1 2", 0,
+           "--- k at revision 1\n+++ k at revision 2\n"
+           "@@ -1,11 +1,10 @@\n-a\n b\n c\n d\n e\n f\n g\n-h\n+H\n i\n j\n k\n");
+    expect(rows, "diff k 1 3", 0,
+           "--- k at revision 1\n+++ k at revision 3\n@@ -1,4 +1,3 @@\n-a\n b\n c\n d\n"
+           "@@ -6,8 +5,9 @@\n f\n g\n h\n+m\n i\n j\n k\n l\n-m\n+m\n"
+           "\\ No newline at end of file\n");
+}
+END_TEST
+
+/* ---- matching lines ---- */
+
+/* Each letter is a line. Returns the number of changed lines. */
+static size_t count_changed(const char *before, const char *after)
+{
+    struct buffer texts[2] = {}, kept[2] = {};
+    struct lines lines[2];
+    size_t changed = 0;
+    for (unsigned side = 0; side < 2; side++)
+        for (const char *letter = side ? after : before; *letter; letter++)
+            buffer_printf(&texts[side], "%c\n", *letter);
+    line_match(buffer_bytes(&texts[0]), buffer_bytes(&texts[1]), lines);
+    for (unsigned side = 0; side < 2; side++) {
+        for (size_t i = 0; i < lines[side].count; i++) {
+            if (lines[side].each[i].is_changed)
+                changed++;
+            else
+                buffer_append(&kept[side], lines[side].each[i].text.bytes, 1);
+        }
+    }
+    ck_assert(!bytes_compare(buffer_bytes(&kept[0]), buffer_bytes(&kept[1])));
+    for (unsigned side = 0; side < 2; side++) {
+        free(lines[side].each);
+        buffer_free(&texts[side]);
+        buffer_free(&kept[side]);
+    }
+    return changed;
+}
+
+static size_t fewest_changes(const char *before, const char *after)
+{
+    if (!*before || !*after)
+        return strlen(before) + strlen(after);
+    if (*before == *after)
+        return fewest_changes(before + 1, after + 1);
+    size_t removing = fewest_changes(before + 1, after), adding = fewest_changes(before, after + 1);
+    return 1 + (removing < adding ? removing : adding);
+}
+
+/* Each number gives another text of a, b and c. */
+static const char *spell(unsigned number, char space[static 8])
+{
+    char *end = space;
+    for (; number; number = (number - 1) / 3)
+        *end++ = (char)('a' + (number - 1) % 3);
+    *end = '\0';
+    return space;
+}
+
+START_TEST(test_diff_is_the_shortest_for_all_texts_of_up_to_four_lines)
+{
+    constexpr unsigned TEXTS = 1 + 3 + 9 + 27 + 81;
+    char before[8], after[8];
+    for (unsigned i = 0; i < TEXTS * TEXTS; i++) {
+        size_t changed = count_changed(spell(i / TEXTS, before), spell(i % TEXTS, after));
+        ck_assert_msg(changed == fewest_changes(before, after), "%s, %s", before, after);
+    }
+}
+END_TEST
+
+START_TEST(test_diff_goes_on_beyond_the_limit_of_its_search)
+{
+    constexpr size_t EDITS = 3 * REPL_DIFF_EDITS_MAX;
+    static char before[4 * EDITS + 2], after[3 * EDITS + 2];
+    for (size_t i = 0; i < EDITS; i++) {
+        memcpy(before + 4 * i, "abcx", sizeof("abcx"));
+        memcpy(after + 3 * i, "abcx", sizeof("abcx"));
+    }
+    ck_assert_uint_eq(count_changed(before, after), EDITS - 1);
+    ck_assert_uint_eq(count_changed(after, before), EDITS - 1);
+    ck_assert_uint_eq(count_changed(before, "xcba"), 4 * EDITS - 4);
+}
+END_TEST
+
 UNIT_MAIN("log and diff", test_log_begins_with_the_newest_version,
           test_log_adds_authors_to_a_pipe_only_on_request, test_log_reports_incomplete_answers,
-          test_diff_shows_what_has_changed, test_diff_of_a_deleted_key)
+          test_diff_shows_what_has_changed, test_diff_of_a_deleted_key,
+          test_diff_has_the_hunks_of_the_unified_format,
+          test_diff_is_the_shortest_for_all_texts_of_up_to_four_lines,
+          test_diff_goes_on_beyond_the_limit_of_its_search)
