@@ -35,8 +35,7 @@
 /* The last valid ones on a connection, so that they are hashed only once. */
 struct request_credentials {
     uint64_t generation, token;
-    unsigned index; /* in the list of tokens, where the last one was found */
-    size_t length;  /* 0: they are not in a header field */
+    size_t length; /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
     bool is_limited;              /* that certificate (proto/contracts/limited_purpose.h) */

@@ -5,6 +5,7 @@
 #include "proto/format_table.h"
 
 #include <errno.h>
+#include <stddef.h>
 #include <string.h>
 
 /* ---- a token ---- */
@@ -26,8 +27,9 @@ static bool token_is_valid(const void *value)
     return !(token->rights & ~(TOKEN_CLUSTER | TOKEN_TOKENS));
 }
 
+/* Most of the struct is space for prefixes, which a decoder need not clear. */
 static const struct format token_format = {
-    sizeof(struct token),
+    offsetof(struct token, prefixes),
     MEMBERS(MEMBER(token, hash), MEMBER(token, rights), MEMBER_NOT_EMPTY(token, id)),
     .record = &prefix_format, .is_valid = token_is_valid};
 

@@ -19,22 +19,9 @@
 
 /* ---- the rights of a request ---- */
 
-/* NULL: it does not exist any more. */
-static const struct access_token *token_of(const struct request *request)
-{
-    const struct access *access = request->front->access;
-    struct request_credentials *cached = request->credentials;
-    if (cached->index < access->count && access->tokens[cached->index].number == request->token)
-        return &access->tokens[cached->index];
-    for (cached->index = 0; cached->index < access->count; cached->index++)
-        if (access->tokens[cached->index].number == request->token)
-            return &access->tokens[cached->index];
-    return NULL;
-}
-
 const struct access_token *access_token_of(const struct request *request)
 {
-    return request->token ? token_of(request) : NULL;
+    return request->token ? access_find_number(request->front->access, request->token) : nullptr;
 }
 
 /* NULL: they were revoked, or may have been. */
@@ -50,7 +37,7 @@ static const struct rights *rights_of(const struct request *request)
         return accounts->state.is_enabled ? NULL : &all;
     if (user_is_number(request->token))
         return accounts_rights(accounts, request->token);
-    const struct access_token *token = token_of(request);
+    const struct access_token *token = access_token_of(request);
     return token ? &token->rights : NULL;
 }
 
@@ -69,7 +56,7 @@ bool access_may_trust_ca(const struct front *front)
 
 bool access_has_lost_right(const struct request *request)
 {
-    const struct access_token *token = request->needs.length ? token_of(request) : nullptr;
+    const struct access_token *token = request->needs.length ? access_token_of(request) : nullptr;
     return token && token->is_changed && !access_covers_needs(request, &token->rights);
 }
 
@@ -96,7 +83,7 @@ const char *access_client_name(const struct request *request)
         struct bytes name = accounts_name(access_accounts(request->front), request->token);
         return name.length ? (const char *)name.bytes : "";
     }
-    const struct access_token *found = request->token ? token_of(request) : NULL;
+    const struct access_token *found = access_token_of(request);
     return request->token == TOKEN_ADMIN ? "admin" : found ? found->token.id : "none";
 }
 

@@ -14,31 +14,94 @@
 
 static int compare_ids(const void *a, const void *b)
 {
-    return strcmp(((const struct access_token *)a)->token.id,
-                  ((const struct access_token *)b)->token.id);
+    return strcmp((*(struct access_token *const *)a)->token.id,
+                  (*(struct access_token *const *)b)->token.id);
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    uint64_t first = ((const struct numbered_token *)a)->number;
+    uint64_t second = ((const struct numbered_token *)b)->number;
+    return (first > second) - (first < second);
+}
+
+static struct numbered_token *find_number(const struct access *access, uint64_t number)
+{
+    return access->count ? bsearch(&(struct numbered_token){number}, access->by_number,
+                                   access->count, sizeof(*access->by_number), compare_numbers)
+                         : nullptr;
+}
+
+const struct access_token *access_find_number(const struct access *access, uint64_t number)
+{
+    const struct numbered_token *found = find_number(access, number);
+    return found ? found->token : nullptr;
 }
 
 static void ask(struct access *access);
 
 static void forget_tokens(struct access *access)
 {
-    access->is_salvaged = false;
-    while (access->count)
-        rights_free(&access->tokens[--access->count].rights);
-    access->has_placeholder = false;
-    buffer_free(&access->bytes);
-    buffer_free(&access->newer);
+    for (unsigned i = 0; i < access->count; i++) {
+        struct access_token *token = access->by_number[i].token;
+        if (token) {
+            rights_free(&token->rights);
+            buffer_free(&access->by_number[i].encoded);
+            free(token);
+        }
+    }
+    free(access->by_number);
+    free((void *)access->by_id);
 }
 
-static void add_token(struct access *access, const struct newer_token *record)
+/* storaged sends all tokens after each change. Those that are as before move to the new list. */
+static struct numbered_token take_token(struct access *access, const struct newer_token *record)
 {
-    struct access_token *added = &access->tokens[access->count++];
-    access->is_salvaged |= record->number == TOKEN_SALVAGE;
-    added->number = record->number;
-    added->ttl_ms = record->ttl_ms;
-    added->is_changed = record->is_changed;
-    (void)token_decode(record->token, record->token_bytes, &added->token);
-    added->rights = rights_of_token(&added->token);
+    struct numbered_token *old = find_number(access, record->number);
+    struct bytes encoded = {record->token, record->token_bytes};
+    struct numbered_token taken = {record->number};
+    if (old && old->token && !bytes_compare(buffer_bytes(&old->encoded), encoded)) {
+        taken = *old;
+        *old = (struct numbered_token){old->number};
+    } else {
+        taken.token = memory_new_zeroed(1, sizeof(*taken.token));
+        buffer_append(&taken.encoded, encoded.bytes, encoded.length);
+        (void)token_decode(taken.encoded.bytes, encoded.length, &taken.token->token);
+        taken.token->rights = rights_of_token(&taken.token->token);
+    }
+    taken.token->number = record->number;
+    taken.token->ttl_ms = record->ttl_ms;
+    taken.token->is_changed = record->is_changed;
+    return taken;
+}
+
+static void replace_tokens(struct access *access, struct message_list list,
+                           struct message_list newer)
+{
+    size_t capacity = (size_t)list.left + newer.left + 1;
+    struct numbered_token *tokens = memory_new(capacity * sizeof(*tokens));
+    unsigned count = 0;
+    access->has_placeholder = false;
+    for (struct newer_token each; newer_tokens_next(&newer, &each);)
+        tokens[count++] = take_token(access, &each);
+    for (struct tokens_record each; tokens_ok_next(&list, &each);) {
+        if (each.number == USER_PLACEHOLDER)
+            access->has_placeholder = true;
+        else
+            tokens[count++] =
+                take_token(access, &(struct newer_token){.number = each.number,
+                                                         .token = each.token,
+                                                         .token_bytes = each.token_bytes});
+    }
+    forget_tokens(access);
+    access->count = count;
+    access->by_number = tokens;
+    access->by_id = (struct access_token **)memory_new(capacity * sizeof(struct access_token *));
+    for (unsigned i = 0; i < count; i++)
+        access->by_id[i] = tokens[i].token;
+    qsort(access->by_number, count, sizeof(*access->by_number), compare_numbers);
+    qsort((void *)access->by_id, count, sizeof(struct access_token *), compare_ids);
+    access->is_salvaged = find_number(access, TOKEN_SALVAGE) != nullptr;
 }
 
 static void set_outdated(struct access *access)
@@ -52,56 +115,39 @@ bool access_is_outdated(const struct front *front)
     return front->access->is_outdated;
 }
 
-int access_on_newer_tokens(struct access *access, struct wire_reader body)
+static void forget_newer(struct access *access)
 {
-    access->next_newer.length = 0;
-    buffer_append(&access->next_newer, body.at, body.left);
-    return newer_tokens_decode(&body, &(struct message_list){});
+    buffer_free(&access->newer_bytes);
+    access->newer = (struct message_list){};
 }
 
-static struct message_list take_newer(struct access *access)
+int access_on_newer_tokens(struct access *access, struct wire_reader body)
 {
-    struct message_list list;
-    access->newer = access->next_newer;
-    access->next_newer = (struct buffer){};
-    struct wire_reader reader = wire_reader_of(access->newer.bytes, access->newer.length);
-    return newer_tokens_decode(&reader, &list) ? (struct message_list){} : list;
+    forget_newer(access);
+    buffer_append(&access->newer_bytes, body.at, body.left);
+    struct wire_reader copy = wire_reader_of(access->newer_bytes.bytes, access->newer_bytes.length);
+    int code = newer_tokens_decode(&copy, &access->newer);
+    if (code)
+        forget_newer(access);
+    return code;
 }
 
 void access_on_tokens(struct access *access, const struct wire_reader *body)
 {
     struct message_list list;
-    struct buffer bytes = {0};
     struct tokens_head head;
-    struct tokens_record record;
-    buffer_append(&bytes, body->at, body->left);
-    struct wire_reader reader = wire_reader_of(bytes.bytes, bytes.length);
+    struct wire_reader reader = *body;
     int code = tokens_ok_decode(&reader, &head, &list);
     if (code)
         upstream_on_damaged(access->front, UPSTREAM_STORAGED, PROTO_TOKENS_OK);
     if (code || !head.version) {
         set_outdated(access);
-        buffer_free(&bytes);
         return;
     }
-    forget_tokens(access);
-    access->bytes = bytes;
-    struct message_list newer = take_newer(access);
-    access->tokens =
-        memory_resize(access->tokens, (list.left + newer.left + 1) * sizeof(*access->tokens));
-    for (struct newer_token each; newer_tokens_next(&newer, &each);)
-        add_token(access, &each);
-    while (tokens_ok_next(&list, &record)) {
-        if (record.number == USER_PLACEHOLDER)
-            access->has_placeholder = true;
-        else
-            add_token(access, &(struct newer_token){.number = record.number,
-                                                    .token = record.token,
-                                                    .token_bytes = record.token_bytes});
-    }
+    replace_tokens(access, list, access->newer);
+    forget_newer(access);
     if (!access->has_accounts)
         accounts_clear(&access->accounts);
-    qsort(access->tokens, access->count, sizeof(*access->tokens), compare_ids);
     access->version = head.version;
     __atomic_store_n(&share_own()->tokens_version, head.version, __ATOMIC_RELEASE);
     access->is_new = access->is_outdated = false;
@@ -136,7 +182,7 @@ void access_on_up(struct access *access)
 {
     access->is_new = true;
     access->has_accounts = false;
-    access->next_newer.length = 0;
+    forget_newer(access);
     ask(access);
 }
 
@@ -185,7 +231,7 @@ uint64_t access_version(const struct front *front)
 
 const struct access_token *access_token_at(const struct front *front, unsigned index)
 {
-    return index < front->access->count ? &front->access->tokens[index] : NULL;
+    return index < front->access->count ? front->access->by_id[index] : NULL;
 }
 
 const struct access_token *access_find_id(const struct access *access, struct bytes id)
@@ -197,9 +243,10 @@ const struct access_token *access_find_id(const struct access *access, struct by
     wanted.token.id[id.length] = '\0';
     if (strlen(wanted.token.id) != id.length)
         return NULL;
-    const struct access_token *found =
-        bsearch(&wanted, access->tokens, access->count, sizeof(wanted), compare_ids);
-    return found && found->number != TOKEN_EXPIRED ? found : NULL;
+    struct access_token *key = &wanted;
+    struct access_token *const *found = (struct access_token *const *)bsearch(
+        (const void *)&key, (const void *)access->by_id, access->count, sizeof(key), compare_ids);
+    return found && (*found)->number != TOKEN_EXPIRED ? *found : nullptr;
 }
 
 /* ---- life ---- */
@@ -217,7 +264,6 @@ void access_free(struct access *access)
         return;
     forget_tokens(access);
     accounts_clear(&access->accounts);
-    buffer_free(&access->next_newer);
-    free(access->tokens);
+    forget_newer(access);
     free(access);
 }

@@ -3,6 +3,12 @@
 
 #include "httpd/backend/auth/access.h"
 
+struct numbered_token {
+    uint64_t number;
+    struct access_token *token;
+    struct buffer encoded; /* the prefixes of the token point into it */
+};
+
 struct access {
     struct front *front;
     struct rpc *rpc;     /* waits in storaged until tokens change */
@@ -10,9 +16,10 @@ struct access {
     bool is_new;         /* storaged was connected, and must send them in any case */
     bool is_outdated;    /* access_is_outdated */
     uint64_t generation; /* increases with each list, and so invalidates request.credentials */
-    struct buffer bytes; /* of the last reply, which contains the prefixes of the tokens */
-    struct buffer newer, next_newer; /* the same of NEWER_TOKENS, and the one for the next reply */
-    struct access_token *tokens;
+    struct message_list newer; /* of NEWER_TOKENS, for the next reply */
+    struct buffer newer_bytes;
+    struct numbered_token *by_number; /* owns the tokens */
+    struct access_token **by_id;
     unsigned count;
     struct accounts accounts;
     bool has_accounts; /* from this connection to storaged */
@@ -21,6 +28,8 @@ struct access {
     bool is_salvaged; /* TOKEN_SALVAGE exists */
 };
 
+/* nullptr: it does not exist. */
+const struct access_token *access_find_number(const struct access *access, uint64_t number);
 /* NULL: it does not exist, or has expired. */
 const struct access_token *access_find_id(const struct access *access, struct bytes id);
 
