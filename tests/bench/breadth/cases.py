@@ -1,6 +1,6 @@
 """All cases of the benchmark. To measure another feature, add it here."""
 import dataclasses
-from typing import Optional
+from typing import Any, Optional
 
 from bench.breadth import data, situations
 from bench.breadth.actions import (Action, asyncio, command, etcdctl, gateway, http, npm_etcd3, python, python_etcd3,
@@ -57,8 +57,8 @@ def imported(name: str, text_of, keys: Keys = DOCS, options: str = "", check=sto
                  [Case(f"import {name}", shell(f"import {name} {options}"), leaves=check(keys))])
 
 
-def on_gateway(feature: str, action: Action, **checks: Check) -> Case:
-    return Case(feature, action, action, **checks)
+def on_gateway(feature: str, action: Action, **rest: Any) -> Case:
+    return Case(feature, action, action, **rest)
 
 
 GROUPS = [
@@ -191,7 +191,7 @@ GROUPS = [
         on_gateway("range by revision", gateway("kv/range", **APP, sort_target="MOD", sort_order="DESCEND"),
                    prints=values(DOCS)),
         on_gateway("range by value", gateway("kv/range", **APP, sort_target="VALUE", sort_order="ASCEND"),
-                   prints=values(DOCS)),
+                   prints=values(DOCS), known_growth="the sort copies and compares more than the CPU's caches hold"),
         Case("scan", python("db.scan('app/')"), python_etcd3("list(db.get_prefix('app/'))"), values(DOCS)),
         Case("scan", asyncio("db.scan('app/')"), python_etcd3("list(db.get_prefix('app/'))"), values(DOCS)),
         Case("scan", typescript("db.scan('app/')"), npm_etcd3("db.getAll().prefix('app/').strings()"), values(DOCS)),
