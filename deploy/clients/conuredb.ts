@@ -175,7 +175,8 @@ function nameOf(name: unknown): Data {
 }
 
 function percentEncoded(name: unknown): string {
-  const latin1 = bufferOf(toBytes(nameOf(name))).toString('latin1');
+  const data = nameOf(name), isAscii = typeof data === 'string' && !/[^\0-\x7f]/.test(data);
+  const latin1 = isAscii ? data : bufferOf(toBytes(data)).toString('latin1');
   return latin1.replace(/[^\w-]/g, (character) => `%${character.charCodeAt(0).toString(16).padStart(2, '0')}`);
 }
 
@@ -235,27 +236,30 @@ function condition(key: Data, options: DeleteOptions): Record<string, string> {
 class Lines {
   #pieces: Uint8Array[] = []; // of the line that has begun
 
-  * of(chunk: Uint8Array): Generator<string> {
-    let begin = 0;
-    for (let end; (end = chunk.indexOf(10, begin)) >= 0; begin = end + 1) {
-      yield toText(Buffer.concat([...this.#pieces.splice(0), chunk.subarray(begin, end)]));
-    }
-    this.#pieces.push(chunk.subarray(begin));
+  of(chunk: Uint8Array): string[] {
+    const end = bufferOf(chunk).lastIndexOf(10);
+    const lines = end < 0 ? [] : toText(Buffer.concat([...this.#pieces.splice(0), chunk.subarray(0, end)])).split('\n');
+    this.#pieces.push(chunk.subarray(end + 1));
+    return lines;
   }
 }
 
-/** Parses server-sent events. */
-async function* events(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Partial<Record<string, string>>> {
+type ServerEvent = Partial<Record<string, string>>;
+
+/** Parses server-sent events. It yields those of a chunk together, because each `yield` costs several promises. */
+async function* events(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<ServerEvent[]> {
   const lines = new Lines();
-  let event: Record<string, string> = {};
+  let event: ServerEvent = {};
   for await (const chunk of chunks) {
+    const complete = [];
     for (const line of lines.of(chunk)) {
       const colon = line.indexOf(': ');
       if (colon > 0) event[line.slice(0, colon)] = line.slice(colon + 2);
       if (line) continue;
-      yield event;
+      complete.push(event);
       event = {};
     }
+    yield complete;
   }
 }
 
@@ -419,6 +423,20 @@ async function* chunksOf(message: Message, timeoutMs: number): AsyncGenerator<Ui
   }
 }
 
+/** The same for a whole body, without the cost of an asynchronous iterator. */
+function allChunksOf(message: Message, timeoutMs: number): Promise<Uint8Array[]> {
+  const {promise, resolve, reject} = Promise.withResolvers<Uint8Array[]>(), chunks: Uint8Array[] = [];
+  const timer = setTimeout(() => {
+    reject(new Error(TIMED_OUT));
+    message.destroy();
+  }, timeoutMs);
+  message.on('end', () => resolve(chunks)).on('error', reject).on('data', (chunk: Uint8Array) => {
+    chunks.push(chunk);
+    timer.refresh();
+  });
+  return promise.finally(() => clearTimeout(timer));
+}
+
 /** What fetch would have returned. */
 function resultOf(reply: Reply, isStream: boolean): Result {
   const {message, status, url} = reply, chunks = isStream ? message[Symbol.asyncIterator]() : undefined;
@@ -524,7 +542,7 @@ class Transport {
       const reply: Reply = {url: server + target, status: message.statusCode ?? 0, message, body: []};
       message.on('error', () => {}).on('close', end); // the reader gets the error
       if (outgoing.isStream && reply.status === 200) return reply;
-      for await (const chunk of chunksOf(message, timeoutMs)) reply.body.push(chunk);
+      reply.body = await allChunksOf(message, timeoutMs);
       end();
       return reply;
     } catch (error) {
@@ -1006,23 +1024,25 @@ class Stream {
 
   async* #revisions(): AsyncGenerator<Changes> {
     let changes: Changes = new Map();
-    for await (const {event, data = '', id} of events(this.#chunks())) {
-      if (this.#hasEnded) return;
-      if (event === 'reset') {
-        changes = new Map(Array.from(this.#keys, (key) => [key, undefined]));
-        this.#lastId = '0';
-      } else if (event === 'put' || event === 'delete') {
-        const fields = JSON.parse(data);
-        changes.set(textOf(fields, 'key'), event === 'put' ? textOf(fields, 'value') : undefined);
+    for await (const arrived of events(this.#chunks())) {
+      for (const {event, data = '', id} of arrived) {
+        if (this.#hasEnded) return;
+        if (event === 'reset') {
+          changes = new Map(Array.from(this.#keys, (key) => [key, undefined]));
+          this.#lastId = '0';
+        } else if (event === 'put' || event === 'delete') {
+          const fields = JSON.parse(data);
+          changes.set(textOf(fields, 'key'), event === 'put' ? textOf(fields, 'value') : undefined);
+        }
+        if (event === 'reset' || !id || id.includes('.')) continue; // an id such as 12.3 is inside a transaction
+        changes.forEach((value, key) => value === undefined ? this.#keys.delete(key) : this.#keys.add(key));
+        const isNews = changes.size || !this.#hasBegun;
+        this.#lastId = id;
+        this.#hasBegun = true;
+        this.#isInterrupted = false;
+        if (isNews) yield changes;
+        changes = new Map();
       }
-      if (event === 'reset' || !id || id.includes('.')) continue; // an id such as 12.3 is inside a transaction
-      changes.forEach((value, key) => value === undefined ? this.#keys.delete(key) : this.#keys.add(key));
-      const isNews = changes.size || !this.#hasBegun;
-      this.#lastId = id;
-      this.#hasBegun = true;
-      this.#isInterrupted = false;
-      if (isNews) yield changes;
-      changes = new Map();
     }
   }
 
@@ -1531,7 +1551,7 @@ export class Client {
   async #range(range: Query, {deadlineMs, signal, stale}: GetOptions): Promise<{keys: Json[]; summary: Json}> {
     const query = {...range, stale: stale ? 'true' : undefined}, lines = new Lines();
     const {body} = checked(await this.#cluster.request('GET', '/kv', {deadlineMs, signal, query}));
-    const keys = body.flatMap((chunk) => [...lines.of(chunk)].map(parsed)), summary = keys.pop() ?? {};
+    const keys = body.flatMap((chunk) => lines.of(chunk).map(parsed)), summary = keys.pop() ?? {};
     if (!('count' in summary)) throw new Unavailable(`the scan was cut short: ${summary['detail']}`);
     return {keys, summary};
   }
