@@ -18,6 +18,7 @@ import collections
 import contextlib
 import contextvars
 import functools
+import http.client
 import inspect
 import json
 import logging
@@ -41,6 +42,7 @@ from typing import Any, Generic, NamedTuple, ParamSpec, TypeVar
 
 import requests
 import urllib3  # a dependency of requests
+from urllib3.util.wait import wait_for_read
 
 __all__ = ["AsyncCache", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncWatch", "Cache", "Client", "Conflict", "Entry",
            "Error", "Expiry", "Lease", "Lock", "LockLost", "Page", "Token", "TxnResult", "Unavailable", "Watch",
@@ -67,6 +69,11 @@ _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
 _BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
 _LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1])(:\d+)?(/|$)", re.ASCII | re.IGNORECASE)
+_HEADERS_MAX = 100  # of a response
+_PIECE_BYTES = 65536  # of a response, in one read
+_HTTP_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)  # of a method or a header
+_USER_AGENT = "conuredb.py"
+_to_json = json.JSONEncoder(allow_nan=False).encode
 _CLOSED = "the client is closed"
 _MAIN_THREAD = threading.main_thread().ident
 _UNSET: Any = object()
@@ -138,11 +145,14 @@ def to_bytes(text: str | bytes) -> bytes:
 
 def _text(fields: dict[str, Any], name: str) -> str:
     if name in fields:
-        return str(fields[name])
+        text: str = fields[name]
+        return text
     return base64.b64decode(fields[f"{name}_base64"]).decode(errors="surrogateescape")
 
 
 def _entry(fields: dict[str, Any]) -> Entry:
+    if "key" in fields and "value" in fields:  # the usual case, without two calls for each key of a scan
+        return Entry(fields["key"], fields["value"], fields["revision"])
     return Entry(_text(fields, "key"), _text(fields, "value"), fields["revision"])
 
 
@@ -209,24 +219,36 @@ def _is_refusal(status: int) -> bool:
     return 400 <= status < 500 and status != 429
 
 
+_Event = tuple[str, dict[str, Any], str]  # its kind, its data and its id
+
+
 class _Events:
-    """Parses server-sent events. The lines are split as bytes, because text would also be split at U+2028."""
+    """Parses server-sent events. One call decodes the data of all events in a chunk, which halves the CPU time."""
 
     def __init__(self) -> None:
         self._event: dict[str, str] = {}
         self._pieces: list[bytes] = []  # of the line that has begun
 
-    def parse(self, chunk: bytes) -> Iterator[dict[str, str]]:
-        *line_ends, rest = chunk.split(b"\n")
-        for line_end in line_ends:
-            line, self._pieces = b"".join([*self._pieces, line_end]).decode(errors="replace"), []
+    def parse(self, chunk: bytes) -> Iterator[_Event]:
+        events = []
+        for line in self._lines(chunk):
             if line:
                 name, _, value = line.partition(": ")
                 self._event[name] = value
             else:
-                yield self._event
+                events.append(self._event)
                 self._event = {}
-        self._pieces.append(rest)
+        data = json.loads(f"[{','.join([event.get('data') or '{}' for event in events])}]")
+        return iter([(event.get("event", ""), fields, event.get("id", "")) for event, fields in zip(events, data)])
+
+    def _lines(self, chunk: bytes) -> list[str]:
+        """Only a line feed ends a line, whereas splitlines would also split at U+2028."""
+        lines, has_lines, rest = chunk.rpartition(b"\n")
+        if not has_lines:
+            self._pieces.append(rest)
+            return []
+        lines, self._pieces = b"".join([*self._pieces, lines]), [rest]
+        return lines.decode(errors="replace").split("\n")
 
 
 # ---- time limits ----
@@ -245,7 +267,81 @@ class _Deadline:
         return self.end - time.monotonic()
 
 
-# ---- the runtime of Client: threads and requests ----
+# ---- the requests and responses of both runtimes ----
+
+class _NotConnected(requests.ConnectionError):
+    """The request was not sent."""
+
+
+def _transport_error(error: Exception, is_connected: bool) -> requests.RequestException:
+    """A call judges both runtimes alike. The libraries keep only the text of some TLS errors."""
+    if re.search(r"\[SSL|doesn't match", str(error)):
+        return requests.exceptions.SSLError(str(error))
+    if not is_connected:
+        return _NotConnected(f"cannot connect: {error}")
+    return requests.ConnectionError(f"no complete response: {error}")
+
+
+class _Request(NamedTuple):
+    method: str
+    target: str
+    headers: dict[str, str]
+    body: bytes = b""
+
+
+@functools.lru_cache
+def _target(path: str) -> str:
+    if not path.startswith("/"):
+        raise ValueError(f"the path must begin with a slash, but it is {path!r}")
+    return requests.utils.requote_uri(urllib3.util.parse_url("http://node" + path).request_uri)
+
+
+def _query(params: Any) -> str:
+    if isinstance(params, (str, bytes)):
+        return urllib.parse.quote(params, safe="%&=+")
+    pairs = params.items() if hasattr(params, "items") else params
+    return urllib.parse.urlencode([pair for pair in pairs if pair[1] is not None], doseq=True)
+
+
+def _request(method: str, path: str, headers: Mapping[str, str | None], params: Any = None, data: Any = None,
+             json: Any = None) -> _Request:
+    """Takes the options as requests does. A file or an iterator is read at once, because a retry needs it again."""
+    target, fields = _target(path), {"User-Agent": _USER_AGENT}
+    if params and (query := _query(params)):
+        target += ("&" if "?" in target else "?") + query
+    if isinstance(data, Mapping):
+        raise TypeError("no route takes a form: pass a dictionary as `json` or `params`")
+    if json is not None and not data:
+        data, fields["Content-Type"] = _to_json(json), "application/json"
+    body = to_bytes(data) if isinstance(data, (str, bytes, bytearray)) else b"".join(map(to_bytes, data or ()))
+    fields |= {name.title(): value for name, value in headers.items() if value is not None}
+    if body or method not in ("GET", "HEAD"):
+        fields["Content-Length"] = str(len(body))
+    if not (all(map(_HTTP_NAME.fullmatch, [method, *fields])) and "".join(fields.values()).isprintable()):
+        raise ValueError("the method or a header contains a character that HTTP does not allow")
+    return _Request(method, target, fields, body)
+
+
+def _response(url: str, status: int, reason: str, headers: Iterable[tuple[str, str]]) -> requests.Response:
+    response = requests.Response()
+    response.url, response.status_code, response.reason = url, status, reason
+    for name, value in headers:
+        response.headers[name] = value
+    response.encoding = "utf-8"
+    return response
+
+
+def _with_body(response: requests.Response, pieces: list[bytes]) -> requests.Response:
+    vars(response).update(_content=b"".join(pieces), _content_consumed=True)
+    return response
+
+
+def _ca_path(verify: str | bool) -> str:
+    default = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
+    return default or requests.utils.DEFAULT_CA_BUNDLE_PATH if isinstance(verify, bool) else verify
+
+
+# ---- the runtime of Client: threads and sockets ----
 
 def _run(coroutine: Coroutine[Any, Any, _T]) -> _T:
     try:
@@ -284,30 +380,132 @@ class _Latch:
         return self.is_set
 
 
-def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterator[bytes]:
-    """Reads the body. `timeout` gives the silence that is allowed before the next chunk."""
-    chunks = response.iter_content(8192)  # a slow link overruns a deadline by one chunk
-    raw: Any = response.raw
-    while (seconds := timeout()) > 0:
-        with contextlib.suppress(AttributeError):  # the connection is already released
-            raw.connection.sock.settimeout(seconds)
-        if (chunk := next(chunks, None)) is None:
-            return
-        yield chunk
-    raise requests.Timeout("timed out while reading the response")
+class _Head(http.client.HTTPResponse):
+    """http.client would give the headers to the parser for e-mail, which takes a fifth of the CPU time of a call."""
+    fields: dict[str, tuple[str, str]]  # the name and the value, for each name in lower case
+    _method: str
+    _read_status: Callable[[], tuple[str, int, str]]
+
+    def begin(self) -> None:
+        while True:
+            version, self.status, reason = self._read_status()
+            self.reason, self.fields = reason.strip(), self._read_fields()
+            if self.status >= 200:
+                break
+        if (length := self._field("content-length")) and not length.isdecimal():
+            raise http.client.HTTPException(f"invalid Content-Length: {length}")
+        is_empty = self._method == "HEAD" or self.status in (204, 304)
+        self.chunked, self.chunk_left = not is_empty and self._field("transfer-encoding") == "chunked", None
+        self.length = 0 if is_empty else int(length) if length and not self.chunked else None
+        has_end = self.chunked or self.length is not None
+        self.will_close = not has_end or version != "HTTP/1.1" or "close" in self._field("connection")
+
+    def _read_fields(self) -> dict[str, tuple[str, str]]:
+        fields: dict[str, tuple[str, str]] = {}
+        for _count in range(_HEADERS_MAX):
+            if (line := self.fp.readline(_PIECE_BYTES)) in (b"\r\n", b"\n"):
+                return fields
+            if not line.endswith(b"\n"):
+                break
+            name, _, value = line.decode("latin1").partition(":")
+            earlier = fields.get(key := name.lower())
+            fields[key] = name, f"{earlier[1]}, {value.strip()}" if earlier else value.strip()
+        raise http.client.HTTPException("the headers are incomplete or too long")
+
+    def _field(self, name: str) -> str:
+        return self.fields.get(name, ("", ""))[1].lower()
+
+
+class _Connection:
+    """requests and urllib3 open the socket, with their proxies and TLS. They do not send the requests, which would
+    take more CPU time than all the rest of a call."""
+    head: _Head  # of the last request
+
+    def __init__(self, server: str, timeout: float, verify: str | bool, cert: tuple[str, str] | None) -> None:
+        url = urllib3.util.parse_url(server)
+        self._prefix, self._headers = url.path or "", {"Host": url.netloc}
+        adapter: Any = requests.adapters.HTTPAdapter()
+        proxy = requests.utils.select_proxy(server, requests.utils.get_environ_proxies(server))
+        proxy = proxy and requests.utils.prepend_scheme_if_needed(proxy, "http")
+        pool = (adapter.proxy_manager_for(proxy) if proxy else adapter.poolmanager).connection_from_url(server)
+        adapter.cert_verify(pool, server, _ca_path(verify), cert)
+        if pool.proxy and url.scheme == "http":
+            self._prefix = f"http://{url.netloc}{self._prefix}"
+            self._headers |= adapter.proxy_headers(proxy)
+        opener = pool._new_conn()
+        opener.timeout = timeout
+        try:
+            if pool.proxy and url.scheme == "https":
+                pool._prepare_proxy(opener)  # this also connects
+            else:
+                opener.connect()
+            self.socket, opener.sock = opener.sock, None
+        except (OSError, ValueError, http.client.HTTPException, urllib3.exceptions.HTTPError) as error:
+            raise _transport_error(error, is_connected=False) from error
+        finally:
+            opener.close()
+
+    def ask(self, request: _Request, timeout: float, limit: _Deadline) -> _Head:
+        """Sending and responding may each take `timeout`."""
+        headers = "".join([f"{name}: {value}\r\n" for name, value in (self._headers | request.headers).items()])
+        text = f"{request.method} {self._prefix}{request.target} HTTP/1.1\r\n{headers}\r\n"
+        self.head = _Head(self.socket, method=request.method)
+        try:
+            self._allow(min(timeout, limit.left()))
+            with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the node may have refused the body
+                self.socket.sendall(text.encode("latin1") + request.body)
+            self._allow(min(timeout, limit.left()))
+            self.head.begin()
+        except (OSError, http.client.HTTPException) as error:
+            raise _transport_error(error, is_connected=True) from error
+        return self.head
+
+    def read(self, timeout: float) -> bytes:
+        """The result is empty at the end of the body."""
+        if self.head.isclosed() or self.head.length == 0:
+            return b""
+        try:
+            self._allow(timeout)
+            if not (piece := self.head.read1(_PIECE_BYTES)) and self.head.length:
+                raise http.client.IncompleteRead(b"", self.head.length)
+            return piece
+        except (OSError, http.client.HTTPException) as error:
+            raise _transport_error(error, is_connected=True) from error
+
+    def close(self) -> None:
+        if hasattr(self, "head"):
+            self.head.close()
+        self.socket.close()
+
+    def _allow(self, seconds: float) -> None:
+        if seconds <= 0:
+            raise TimeoutError("timed out")
+        if seconds != self.socket.gettimeout():  # a change costs a system call
+            self.socket.settimeout(seconds)
+
+
+class _Streamed(urllib3.HTTPResponse):
+    """The `raw` of a response that is read later. Its socket stays open until that response ends or is closed."""
+
+    def __init__(self, source: _Connection) -> None:
+        head: Any = source.head
+        super().__init__(head, dict(head.fields.values()), head.status, preload_content=False,
+                         original_response=head, request_method=head._method)
+        self.source = source
+        source.socket.close()
 
 
 class _Body:
     """The response of a watch."""
 
     def __init__(self, response: requests.Response) -> None:
-        self._response, self._descriptor, self._timeout = response, response.raw.fileno(), 0.0
+        self._connection: _Connection = vars(response)["raw"].source
+        self._descriptor = self._connection.head.fileno()
         self._socket = socket.fromfd(self._descriptor, socket.AF_INET, socket.SOCK_STREAM)
-        self._chunks = _chunks(response, lambda: self._timeout)
+        self._response = response  # its end would close the connection
 
     async def read(self, timeout: float) -> bytes:
-        self._timeout = timeout
-        return next(self._chunks, b"")
+        return self._connection.read(timeout)
 
     def hang_up(self) -> None:
         """Wakes the thread that reads. A forked process that has a copy of the socket cannot keep it open."""
@@ -325,45 +523,66 @@ class _Body:
                 os.dup2(unconnected.fileno(), self._descriptor, inheritable=False)
 
 
-class _Session:
-    """The connections of one process."""
+class _Pool:
+    """The idle connections of one process. It takes no lock, because a signal handler may use or close the client."""
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._session = self._new_session()
+        self._idle: dict[str, list[_Connection]] = {}
 
-    async def send(self, method: str, url: str, timeout: float, limit: _Deadline, **options: Any) -> requests.Response:
+    async def send(self, server: str, request: _Request, timeout: float, limit: _Deadline, *, verify: str | bool,
+                   cert: tuple[str, str] | None, stream: bool) -> requests.Response:
         if (left := limit.left()) <= 0:
-            raise requests.ConnectTimeout("timed out")
-        timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
-        settings: dict[str, Any] = options | {"timeout": timeouts, "stream": True, "allow_redirects": False}
-        session = self._session
+            raise _NotConnected("timed out")
+        idle, pieces = self._idle.setdefault(server, []), []
+        connection = self._get(idle) or _Connection(server, min(timeout, left), verify, cert)
         try:
-            response = session.request(method, url, **settings)
-            if not (options.get("stream") and response.status_code == 200):
-                with response:
-                    response._content = b"".join(_chunks(response, lambda: min(timeout, limit.left())))
-            return response
-        finally:
-            if session is not self._session:
-                session.close()
+            head = connection.ask(request, timeout, limit)
+            response = _response(server + request.target, head.status, head.reason, head.fields.values())
+            if stream and head.status == 200:
+                response.raw = _Streamed(connection)
+                return response
+            while piece := connection.read(min(timeout, limit.left())):
+                pieces.append(piece)
+            head.close()
+        except BaseException:
+            connection.close()
+            raise
+        self._put(server, idle, connection)
+        return _with_body(response, pieces)
 
-    def hang_up(self, is_idle: bool) -> None:
-        """A signal handler may have interrupted a request that holds a lock of urllib3. So the requests that are in
-        progress close their session themselves."""
-        old, self._session = self._session, self._new_session()
-        if is_idle:
-            old.close()
+    def hang_up(self) -> None:
+        """The requests that are in progress close their connections themselves."""
+        old, self._idle = self._idle, {}
+        for idle in old.copy().values():
+            self._close_all(idle)
 
-    def _new_session(self) -> requests.Session:
-        session = requests.Session()
-        for scheme in "http://", "https://":
-            session.mount(scheme, requests.adapters.HTTPAdapter(pool_connections=32, pool_maxsize=self._size))
-        return session
+    __del__ = hang_up
+
+    def _get(self, idle: list[_Connection]) -> _Connection | None:
+        with contextlib.suppress(IndexError):
+            while wait_for_read((connection := idle.pop()).socket, 0):  # the node has closed it
+                connection.close()
+            return connection
+        return None
+
+    def _put(self, server: str, idle: list[_Connection], connection: _Connection) -> None:
+        if connection.head.will_close or len(idle) >= self._size:
+            return connection.close()
+        idle.append(connection)
+        if self._idle.get(server) is not idle:
+            self._close_all(idle)
+
+    def _close_all(self, idle: list[_Connection]) -> None:
+        try:
+            while True:
+                idle.pop().close()
+        except IndexError:
+            pass
 
 
 class _Threads:
-    Latch, Pool = _Latch, _Session
+    Latch, Pool = _Latch, _Pool
 
     def per_owner(self, create: Callable[[], _T]) -> "_PerProcess[_T]":
         return _PerProcess(create)
@@ -407,10 +626,6 @@ class _AsyncLatch:
         if not self.is_set:
             await asyncio.wait([self._future], timeout=timeout)
         return self.is_set
-
-
-class _NotConnected(requests.ConnectionError):
-    """The request was not sent."""
 
 
 @functools.lru_cache(8)
@@ -467,34 +682,15 @@ class _Link(asyncio.Task[Any]):
 
     @contextlib.contextmanager
     def _errors_of_requests(self) -> Iterator[None]:
-        """A call judges both runtimes alike. aiohttp keeps only the text of some TLS errors."""
         import aiohttp
         try:
             yield
         except (OSError, aiohttp.ClientError, aiohttp.http.HttpProcessingError) as error:
-            if "[SSL" in str(error):
-                raise requests.exceptions.SSLError(str(error)) from error
-            if not self.connection:
-                raise _NotConnected(f"cannot connect: {error}") from error
-            raise requests.ConnectionError(f"no complete response: {error}") from error
-
-
-def _prepared(method: str, url: str, auth: Any, headers: Mapping[str, str | None] | None = None, params: Any = None,
-              data: Any = None, json: Any = None) -> requests.PreparedRequest:
-    request: Any = requests.PreparedRequest()
-    request.prepare_method(method)
-    request.prepare_url(url, params)
-    request.prepare_headers({name: value for name, value in (headers or {}).items() if value is not None})
-    request.prepare_body(data, None, json)
-    auth(request)
-    if not all(f"{name}{value}".isprintable() for name, value in request.headers.items()):
-        raise ValueError("the token or a header contains a control character")
-    return request
+            raise _transport_error(error, bool(self.connection)) from error
 
 
 def _current_tls_context(verify: str | bool, cert: tuple[str, str] | None) -> ssl.SSLContext:
-    default = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
-    ca = default or requests.utils.DEFAULT_CA_BUNDLE_PATH if isinstance(verify, bool) else verify
+    ca = _ca_path(verify)
     return _tls_context(ca, cert and (cert[0], cert[1]), *map(os.path.getmtime, [ca, *(cert or ())]))
 
 
@@ -503,24 +699,28 @@ def _links_class() -> Any:
     import aiohttp
     import yarl  # a dependency of aiohttp
 
+    @functools.lru_cache
+    def base(server: str) -> str:
+        return str(yarl.URL(server).with_user(None)).rstrip("/")
+
     class Links(aiohttp.TCPConnector):
-        """The connections of one event loop. requests encodes the request, and holds the response."""
+        """The connections of one event loop."""
 
         def __init__(self) -> None:
             self._pid, self._has_hung_up = os.getpid(), False
             super().__init__(limit=0, keepalive_timeout=3600, use_dns_cache=False, resolver=aiohttp.ThreadedResolver())
 
-        async def send(self, method: str, url: str, timeout: float, limit: _Deadline, *, verify: str | bool,
-                       cert: tuple[str, str] | None, stream: bool = False, **options: Any) -> requests.Response:
+        async def send(self, server: str, request: _Request, timeout: float, limit: _Deadline, *, verify: str | bool,
+                       cert: tuple[str, str] | None, stream: bool) -> requests.Response:
             if limit.left() <= 0:
                 raise _NotConnected("timed out")
-            context = url.startswith("https") and _current_tls_context(verify, cert)
-            link, pieces = _Link(self._ask(_prepared(method, url, **options), context), name="conuredb"), []
+            context = server.startswith("https") and _current_tls_context(verify, cert)
+            link, pieces = _Link(self._ask(server, request, context), name="conuredb"), []
             try:
-                head, response = await link.head(timeout, limit), requests.Response()
-                response.status_code, response.url, response.encoding, response.raw = head.status, url, "utf-8", link
-                response.headers.update(head.headers.items())
+                head = await link.head(timeout, limit)
+                response = _response(server + request.target, head.status, head.reason, head.headers.items())
                 if stream and head.status == 200:
+                    response.raw = link
                     return response
                 while piece := await link.read(min(timeout, limit.left())):
                     pieces.append(piece)
@@ -530,8 +730,7 @@ def _links_class() -> Any:
             finally:
                 if self._has_hung_up:
                     self.hang_up()
-            vars(response).update(_content=b"".join(pieces), _content_consumed=True, raw=None)
-            return response
+            return _with_body(response, pieces)
 
         async def connect(self, *arguments: Any, **options: Any) -> Any:
             link: Any = asyncio.current_task()
@@ -540,7 +739,7 @@ def _links_class() -> Any:
                 transport.set_write_buffer_limits(2**30)  # aiohttp logs an error if a paused upload is aborted
             return link.connection
 
-        def hang_up(self, is_idle: bool = False) -> None:
+        def hang_up(self) -> None:
             """From now on, each request closes its connection. `close` would also end the running requests."""
             self._has_hung_up = True
             while self._conns and self._pid == os.getpid() and not self._loop.is_closed():
@@ -551,16 +750,17 @@ def _links_class() -> Any:
         def __del__(self, *_: Any) -> None:
             self.hang_up()  # aiohttp would log an error, and end the parent's connections in a forked process
 
-        async def _ask(self, request: Any, context: Any) -> Any:
-            """Each request has its own session, so the program has none to close, and no cookie is kept."""
+        async def _ask(self, server: str, request: _Request, context: Any) -> Any:
+            """Each request has its own session, so the program has none to close."""
             async def body() -> AsyncIterator[bytes]:  # aiohttp warns about plain bytes beyond 1 MiB
-                yield to_bytes(request.body)
+                yield request.body
             async with aiohttp.ClientSession(connector=self, connector_owner=False, timeout=aiohttp.ClientTimeout(),
+                                             cookie_jar=aiohttp.DummyCookieJar(),
                                              skip_auto_headers=["Accept-Encoding", "Content-Type"]) as session:
                 vars(session)["_retry_connection"] = False  # a repeated PUT or DELETE would hide an unknown outcome
-                return await session.request(request.method, yarl.URL(request.url, encoded=True).with_user(None),
-                                             headers=request.headers, data=body() if request.body else None,
-                                             ssl=context, allow_redirects=False)
+                url = yarl.URL(base(server) + request.target, encoded=True)
+                return await session.request(request.method, url, headers=request.headers, ssl=context,
+                                             data=body() if request.body else None, allow_redirects=False)
     return Links
 
 
@@ -805,7 +1005,7 @@ class _Connections:
         self.pool = runtime.Pool(4 * max_connections)
 
     def hang_up(self) -> None:
-        self.pool.hang_up(is_idle=not any(lane._running for lane in self.lanes.values()))
+        self.pool.hang_up()
 
 
 # ---- forks ----
@@ -944,7 +1144,7 @@ class _Client:
         self._read_token: Callable[[], str] | None = token if callable(token) else None
         self._token = "" if callable(token) else token.strip()
         self._has_warned = False  # since the token was last read
-        self._tls: dict[str, Any] = {"verify": ca or True, "cert": cert}  # the environment overrides a session's
+        self._tls: dict[str, Any] = {"verify": ca or True, "cert": cert}
         self._timeout, self._retry_for = timeout or 3600, retry_for
         self._default_deadline = math.inf if deadline is None else deadline
         self._rotation = _Rotation(urls)
@@ -1040,7 +1240,7 @@ class _Client:
     async def _range(self, deadline: float | None, timeout: float | None = None,
                      **params: Any) -> tuple[list[dict[str, Any]], dict[str, Any]]:
         response = _checked(await self._exchange("GET", "/kv", params=params, timeout=timeout, deadline=deadline))
-        *keys, summary = map(json.loads, response.content.splitlines())
+        *keys, summary = json.loads(b"[%s]" % response.content.rstrip().replace(b"\n", b","))
         if "count" not in summary:
             raise Unavailable(f"the scan was cut short: {summary.get('detail')}")
         return keys, summary
@@ -1249,8 +1449,9 @@ class AsyncClient(_Client, contextlib.AbstractAsyncContextManager["AsyncClient"]
     async def request(self: _Client, method: str, path: str, *, headers: Mapping[str, str | None] | None = None,
                       timeout: float | None = None, retry_for: float | None = None, deadline: float | None = None,
                       **options: Any) -> requests.Response:
-        """Any request of the HTTP API, with the options of requests. Returns the first response that is final.
-        AsyncClient takes only the options `params`, `data` and `json`."""
+        """Any request of the HTTP API. Returns the first response that is final. The options are `params`, `data`
+        and `json`, as in requests. Client also takes `stream`."""
+        method = method.upper()
         options["headers"] = {"Idempotency-Key": None if method == "GET" else str(uuid.uuid4()), **(headers or {})}
         seconds: Any = timeout or self._timeout
         seconds = max(filter(None, seconds)) if isinstance(seconds, tuple) else seconds  # as requests allows
@@ -1340,7 +1541,8 @@ class _Call:
     def __init__(self, client: _Client, method: str, path: str, options: dict[str, Any], timeout: float,
                  limit: _Deadline) -> None:
         self._client, self._method, self._path, self._timeout, self._limit = client, method, path, timeout, limit
-        self._options = {"auth": self._authorize} | options
+        self._is_stream = bool(options.pop("stream", False))
+        self._request = _request(method, path, **options)
         self._token = self._first_token = client._current_token()  # an idempotency key belongs to one token
         self._kind = _lane_of(method, path, options.get("params"), options.get("json"))
         self._lane = client._connections.get().lanes[self._kind]
@@ -1381,7 +1583,7 @@ class _Call:
         """Returns a final response, or the reason why there is none."""
         server, began = self._rotation.server, time.monotonic()
         try:
-            response = await self._send(self._method, server + self._path, self._timeout, self._options)
+            response = await self._send(server, self._request, self._timeout, self._is_stream)
             status = response.status_code
             leader = response.headers.get("Location") or _problem(response).get("leader_url") or ""
             if status == 401 and self._takes_new_token():
@@ -1393,7 +1595,7 @@ class _Call:
                 return self._avoid(server, f"it redirects to {leader}, which is not a member")
             return self._fail(server, f"{status}: {response.text[:200].strip()}")
         except requests.RequestException as error:
-            if isinstance(error, ValueError):  # the request itself is invalid
+            if isinstance(error, ValueError):  # a setting is invalid, such as the proxy
                 raise
             return await self._judge(server, error)
         except asyncio.CancelledError:
@@ -1401,15 +1603,13 @@ class _Call:
                 self._rotation.leave(server)
             raise
 
-    async def _send(self, method: str, url: str, timeout: float, options: dict[str, Any]) -> requests.Response:
-        pool = self._client._connections.get().pool
-        return await pool.send(method, url, timeout, self._limit, **self._client._tls | options)
-
-    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
-        """A plain header would lose against ~/.netrc."""
+    async def _send(self, server: str, request: _Request, timeout: float, stream: bool = False) -> requests.Response:
+        if not self._token.isprintable():
+            raise ValueError("the token contains a control character")
         if self._token:
             request.headers["Authorization"] = f"Bearer {self._token}"
-        return request
+        pool = self._client._connections.get().pool
+        return await pool.send(server, request, timeout, self._limit, stream=stream, **self._client._tls)
 
     def _takes_new_token(self) -> bool:
         """Only once, so that a function with a new wrong token each time causes no flood."""
@@ -1427,7 +1627,7 @@ class _Call:
 
     async def _judge(self, server: str, error: requests.RequestException) -> str:
         reason = str(error)
-        self._is_unknown |= not (isinstance(error, _NotConnected) or re.search("NewConnection|ConnectTimeout", reason))
+        self._is_unknown |= not isinstance(error, _NotConnected)
         if isinstance(error, requests.exceptions.SSLError) and _BAD_TLS.search(reason):
             return self._avoid(server, "TLS has failed; does the first of `ca`, REQUESTS_CA_BUNDLE and CONURE_CACERT "
                                        f"that is set name their CA? {reason}")
@@ -1449,12 +1649,12 @@ class _Call:
         self._misconfigured.add(server)
         return f"{server}: {reason}"
 
-    async def _ask(self, url: str, timeout: float) -> requests.Response:
-        return await self._send("GET", url, timeout, {"auth": self._authorize})
+    async def _ask(self, server: str, path: str, timeout: float) -> requests.Response:
+        return await self._send(server, _request("GET", path, {}), timeout)
 
     async def _responds(self, server: str) -> bool:
         try:
-            return (await self._ask(server + "/whoami", 1)).status_code == 200
+            return (await self._ask(server, "/whoami", 1)).status_code == 200
         except requests.RequestException:
             return False
 
@@ -1462,7 +1662,7 @@ class _Call:
         """Goes to the leader only if it is one of the servers, or a member with the same scheme."""
         leader = "/".join(location.split("/")[:3])
         if leader not in self._client._servers:
-            config = await self._ask(server + "/raft/config", self._client._timeout)
+            config = await self._ask(server, "/raft/config", self._client._timeout)
             members = config.json()["servers"] if config.status_code == 200 else []
             if leader not in (each["http_url"] for each in members) or leader.split(":")[0] != server.split(":")[0]:
                 return False
@@ -1559,7 +1759,7 @@ class _Stream:
         self._body = client._runtime.body(_checked(response))
         self._server, self._pid = client._rotation.server, os.getpid()
         self._parser = _Events()
-        self._events: Iterator[dict[str, str]] = iter(())  # that have arrived
+        self._events: Iterator[_Event] = iter(())  # that have arrived
         _streams.add(self)
         return self._body
 
@@ -1567,16 +1767,14 @@ class _Stream:
         """Returns None at the end of the response."""
         changes: Changes = {}
         while not self._has_ended() and self._pid == os.getpid():
-            for event in self._events:
-                kind = event.get("event")
+            for kind, fields, event_id in self._events:
                 if kind == "reset":
                     changes, self._last_id = dict.fromkeys(self._keys), "0"
                     continue
                 if kind in ("put", "delete"):
-                    fields = json.loads(event["data"])
                     changes[_text(fields, "key")] = _text(fields, "value") if kind == "put" else None
                 # An id such as 12.3 is inside a transaction.
-                if event.get("id", "").isdigit() and self._complete(event["id"], changes):
+                if event_id.isdigit() and self._complete(event_id, changes):
                     return changes
             if not (chunk := await body.read(min(self._timeout, self._limit.left()))):
                 break
