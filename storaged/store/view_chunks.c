@@ -35,6 +35,7 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
         if (chunks->has_origins && chunks->tree == TREE_KEYS)
             snapshot_origins_add(&origins, &added);
         has_origin = has_origin || added.version;
+        pager_release_value(view_pager(chunks->cursor.view), record.value.bytes);
         code = cursor_next(&chunks->cursor);
     }
     if (origins.length && has_origin)

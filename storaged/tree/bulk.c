@@ -17,7 +17,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define WRITE_BYTES (1u << 20)
+constexpr size_t WRITE_BYTES = 256 << 10;  /* fits the processor's cache */
+constexpr size_t KEPT_BYTES_MAX = 2 << 20; /* of the buffer, which large values make longer */
 
 struct level {
     uint8_t page[PAGE_BYTES];
@@ -57,7 +58,7 @@ static int bulk_flush(struct bulk *bulk)
         code = file_writeback("bulk.flow", bulk->fd, &bulk->flow, bulk->written_pages * PAGE_BYTES,
                               bulk->out.length);
     bulk->written_pages = bulk->pages;
-    buffer_clear(&bulk->out, 2 * WRITE_BYTES);
+    buffer_clear(&bulk->out, KEPT_BYTES_MAX);
     return code;
 }
 
@@ -138,9 +139,9 @@ static int bulk_add_run(struct bulk *bulk, struct tree_record *record, struct pa
     record->is_plain = bulk->meta.version >= PAGE_FORMAT_PLAIN_RUNS;
     uint32_t pages = record_run_pages(record);
     uint8_t *run = buffer_reserve(&bulk->out, (size_t)pages * PAGE_BYTES);
-    memset(run + (size_t)(pages - 1) * PAGE_BYTES, 0, PAGE_BYTES);
-    memcpy(run + (record->is_plain ? 0 : PAGE_HEADER_BYTES), record->value.bytes,
-           record->value.length);
+    uint8_t *end = mempcpy(run + (record->is_plain ? 0 : PAGE_HEADER_BYTES), record->value.bytes,
+                           record->value.length);
+    memset(end, 0, (size_t)(run + (size_t)pages * PAGE_BYTES - end));
     if (!record->is_plain) {
         page_begin(run, PAGE_OVERFLOW, bulk->pages, bulk->meta.transaction, pages);
         page_seal(run, pages);
