@@ -86,7 +86,7 @@ struct overlays {
     uint64_t changes_read; /* so far */
 };
 
-/* The memory that the key of this change takes in an overlay. */
+/* The memory that an overlay needs for the key of this change. */
 size_t overlay_bytes_for(const struct change *change);
 
 void overlays_init(struct overlays *overlays);

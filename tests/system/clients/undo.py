@@ -256,7 +256,8 @@ class Revert(Case):
         at = self.lose(dict.fromkeys("abc", "v"))
         changes = self.log("", "--prefix")
         for end in b'/b"', b"}\n", b"}\n\n":  # within a line, within an event, and within a transaction
-            with self.subTest(end), self.first_server_edits_watches(lambda body, end=end: b"".join(body.partition(end)[:2])):
+            proxy = self.first_server_edits_watches(lambda body, end=end: b"".join(body.partition(end)[:2]))
+            with self.subTest(end), proxy:
                 self.assertEqual(self.log("", "--prefix"), changes)
                 self.assertEqual(self.outcomes(self.revert("*", at, "--deleted", "--dry-run"), "put"), list("abc"))
 
