@@ -93,7 +93,8 @@ def run_group(options: argparse.Namespace, group: Group) -> list[Row]:
                       Samples(case.is_wall) if case.peer else None, known_growth=case.known_growth)
             for case in group.cases if options.only.search(case.name)}
     measure(options, group, rows, options.rounds)
-    measure(options, group, {case: row for case, row in rows.items() if row.grows_too_fast()}, FURTHER_ROUNDS)
+    suspects = {case: row for case, row in rows.items() if row.grows_too_fast() and not case.known_growth}
+    measure(options, group, suspects, FURTHER_ROUNDS)
     return [*rows.values()]
 
 
