@@ -99,7 +99,7 @@ def shell(line: str, **options: Any) -> Action:
 
 
 def etcdctl(line: str, **options: Any) -> Action:
-    return command(f"etcdctl {line}", **options)
+    return command(f"etcdctl --command-timeout 5m {line}", **options)
 
 
 # ---- HTTP; only the server's CPU time counts, because the client is this program ----

@@ -49,7 +49,7 @@ class Scene(contextlib.ExitStack):
     def environment(self) -> dict[str, str]:
         """For a client. It gets no proxy and no settings from the user who runs the benchmark."""
         own = {"HOME": self.folder, "CONURE_SERVER": self.node.url, "CONURE_TOKEN": self.token,
-               "ETCDCTL_ENDPOINTS": self.node.etcd, "ETCDCTL_COMMAND_TIMEOUT": "5m", "LANG": "C.UTF-8",
+               "ETCDCTL_ENDPOINTS": self.node.etcd, "LANG": "C.UTF-8",
                "PATH": f"{self.options.build}:{self.options.etcd.parent}:{os.environ['PATH']}",
                "NODE_PATH": os.environ["NODE_PATH"], "PYTHONDONTWRITEBYTECODE": 1}
         return {name: str(value) for name, value in own.items() if value}
