@@ -192,23 +192,24 @@ START_TEST(test_long_watch_finds_the_values_of_many_replies_in_one_pass)
 }
 END_TEST
 
-/* Each value is in the next entry, which the watch has read ahead for earlier replies. */
-START_TEST(test_long_watch_of_rewritten_keys_reads_the_log_once)
+/* No value needs a search, and each reply has fewer changes than one step reads ahead. */
+START_TEST(test_long_watch_keeps_what_it_has_read_for_the_next_reply)
 {
-    struct watch watch = {.from = 1, .filter = WATCH_PREFIX, .bytes_soft = 16u << 10};
-    struct watch_head head = {};
-    struct message_list list;
-    uint64_t events = 0;
-    open_with_jobs(0, LONG_ENTRIES);
-    for (; events < 20 * (uint64_t)ENTRY_KEYS; events += list.left) {
-        struct wire_reader reply = call(PROTO_WATCH, watch_message(&watch), PROTO_WATCH_OK);
-        ck_assert_int_eq(watch_ok_decode(&reply, &head, &list), 0);
-        ck_assert_uint_eq(head.status, PROTO_STATUS_OK);
-        watch.from = head.next;
-        watch.skip = head.next_skip;
+    enum { JOBS = 5000 };
+    char key[16];
+    struct watcher watcher;
+    open_with_jobs(0, 0);
+    for (unsigned i = 0; i < JOBS; i++) {
+        size_t bytes = job_key(i, key);
+        (void)put(caller_store(&caller), key, bytes, key, bytes);
     }
-    ck_assert_uint_ge(lookaheads()->changes_read, events);
-    ck_assert_uint_le(lookaheads()->changes_read, all_changes);
+    put_others(LONG_ENTRIES);
+    watcher_init(&watcher, NATIVE, 0, JOBS);
+    watcher.watch.bytes_soft = 4u << 10;
+    while (watcher.events < JOBS / 2)
+        ck_assert(watcher_ask(&watcher));
+    ck_assert_uint_ge(lookaheads()->changes_read, watcher.events);
+    ck_assert_uint_le(lookaheads()->changes_read, watcher.events + 2 * LOOKAHEAD_READ_CHANGES);
     caller_close(&caller);
 }
 END_TEST
@@ -460,7 +461,7 @@ END_TEST
 
 UNIT_MAIN("long_reads", test_long_watches_share_one_search_that_rests_between_calls,
           test_long_watch_finds_the_values_of_many_replies_in_one_pass,
-          test_long_watch_of_rewritten_keys_reads_the_log_once,
+          test_long_watch_keeps_what_it_has_read_for_the_next_reply,
           test_long_watches_make_progress_with_little_memory,
           test_long_search_does_not_divide_a_revision,
           test_long_watch_searches_again_in_a_replaced_store,
