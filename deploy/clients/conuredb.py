@@ -18,7 +18,6 @@ import collections
 import contextlib
 import contextvars
 import functools
-import http.client
 import inspect
 import json
 import logging
@@ -42,7 +41,6 @@ from typing import Any, Generic, NamedTuple, ParamSpec, TypeVar
 
 import requests
 import urllib3  # a dependency of requests
-from urllib3.util.wait import wait_for_read
 
 __all__ = ["AsyncCache", "AsyncClient", "AsyncLease", "AsyncLock", "AsyncWatch", "Cache", "Client", "Conflict", "Entry",
            "Error", "Expiry", "Lease", "Lock", "LockLost", "Page", "Token", "TxnResult", "Unavailable", "Watch",
@@ -69,8 +67,6 @@ _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
 _BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
 _LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1])(:\d+)?(/|$)", re.ASCII | re.IGNORECASE)
-_HEADERS_MAX = 100  # of a response
-_PIECE_BYTES = 65536  # of a response, in one read
 _HTTP_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)  # of a method or a header
 _USER_AGENT = "conuredb.py"
 _to_json = json.JSONEncoder(allow_nan=False).encode
@@ -341,7 +337,7 @@ def _ca_path(verify: str | bool) -> str:
     return default or requests.utils.DEFAULT_CA_BUNDLE_PATH if isinstance(verify, bool) else verify
 
 
-# ---- the runtime of Client: threads and sockets ----
+# ---- the runtime of Client: threads and urllib3 ----
 
 def _run(coroutine: Coroutine[Any, Any, _T]) -> _T:
     try:
@@ -380,132 +376,30 @@ class _Latch:
         return self.is_set
 
 
-class _Head(http.client.HTTPResponse):
-    """http.client would give the headers to the parser for e-mail, which takes a fifth of the CPU time of a call."""
-    fields: dict[str, tuple[str, str]]  # the name and the value, for each name in lower case
-    _method: str
-    _read_status: Callable[[], tuple[str, int, str]]
-
-    def begin(self) -> None:
-        while True:
-            version, self.status, reason = self._read_status()
-            self.reason, self.fields = reason.strip(), self._read_fields()
-            if self.status >= 200:
-                break
-        if (length := self._field("content-length")) and not length.isdecimal():
-            raise http.client.HTTPException(f"invalid Content-Length: {length}")
-        is_empty = self._method == "HEAD" or self.status in (204, 304)
-        self.chunked, self.chunk_left = not is_empty and self._field("transfer-encoding") == "chunked", None
-        self.length = 0 if is_empty else int(length) if length and not self.chunked else None
-        has_end = self.chunked or self.length is not None
-        self.will_close = not has_end or version != "HTTP/1.1" or "close" in self._field("connection")
-
-    def _read_fields(self) -> dict[str, tuple[str, str]]:
-        fields: dict[str, tuple[str, str]] = {}
-        for _count in range(_HEADERS_MAX):
-            if (line := self.fp.readline(_PIECE_BYTES)) in (b"\r\n", b"\n"):
-                return fields
-            if not line.endswith(b"\n"):
-                break
-            name, _, value = line.decode("latin1").partition(":")
-            earlier = fields.get(key := name.lower())
-            fields[key] = name, f"{earlier[1]}, {value.strip()}" if earlier else value.strip()
-        raise http.client.HTTPException("the headers are incomplete or too long")
-
-    def _field(self, name: str) -> str:
-        return self.fields.get(name, ("", ""))[1].lower()
-
-
-class _Connection:
-    """requests and urllib3 open the socket, with their proxies and TLS. They do not send the requests, which would
-    take more CPU time than all the rest of a call."""
-    head: _Head  # of the last request
-
-    def __init__(self, server: str, timeout: float, verify: str | bool, cert: tuple[str, str] | None) -> None:
-        url = urllib3.util.parse_url(server)
-        self._prefix, self._headers = url.path or "", {"Host": url.netloc}
-        adapter: Any = requests.adapters.HTTPAdapter()
-        proxy = requests.utils.select_proxy(server, requests.utils.get_environ_proxies(server))
-        proxy = proxy and requests.utils.prepend_scheme_if_needed(proxy, "http")
-        pool = (adapter.proxy_manager_for(proxy) if proxy else adapter.poolmanager).connection_from_url(server)
-        adapter.cert_verify(pool, server, _ca_path(verify), cert)
-        if pool.proxy and url.scheme == "http":
-            self._prefix = f"http://{url.netloc}{self._prefix}"
-            self._headers |= adapter.proxy_headers(proxy)
-        opener = pool._new_conn()
-        opener.timeout = timeout
-        try:
-            if pool.proxy and url.scheme == "https":
-                pool._prepare_proxy(opener)  # this also connects
-            else:
-                opener.connect()
-            self.socket, opener.sock = opener.sock, None
-        except (OSError, ValueError, http.client.HTTPException, urllib3.exceptions.HTTPError) as error:
-            raise _transport_error(error, is_connected=False) from error
-        finally:
-            opener.close()
-
-    def ask(self, request: _Request, timeout: float, limit: _Deadline) -> _Head:
-        """Sending and responding may each take `timeout`."""
-        headers = "".join([f"{name}: {value}\r\n" for name, value in (self._headers | request.headers).items()])
-        text = f"{request.method} {self._prefix}{request.target} HTTP/1.1\r\n{headers}\r\n"
-        self.head = _Head(self.socket, method=request.method)
-        try:
-            self._allow(min(timeout, limit.left()))
-            with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the node may have refused the body
-                self.socket.sendall(text.encode("latin1") + request.body)
-            self._allow(min(timeout, limit.left()))
-            self.head.begin()
-        except (OSError, http.client.HTTPException) as error:
-            raise _transport_error(error, is_connected=True) from error
-        return self.head
-
-    def read(self, timeout: float) -> bytes:
-        """The result is empty at the end of the body."""
-        if self.head.isclosed() or self.head.length == 0:
-            return b""
-        try:
-            self._allow(timeout)
-            if not (piece := self.head.read1(_PIECE_BYTES)) and self.head.length:
-                raise http.client.IncompleteRead(b"", self.head.length)
-            return piece
-        except (OSError, http.client.HTTPException) as error:
-            raise _transport_error(error, is_connected=True) from error
-
-    def close(self) -> None:
-        if hasattr(self, "head"):
-            self.head.close()
-        self.socket.close()
-
-    def _allow(self, seconds: float) -> None:
-        if seconds <= 0:
-            raise TimeoutError("timed out")
-        if seconds != self.socket.gettimeout():  # a change costs a system call
-            self.socket.settimeout(seconds)
-
-
-class _Streamed(urllib3.HTTPResponse):
-    """The `raw` of a response that is read later. Its socket stays open until that response ends or is closed."""
-
-    def __init__(self, source: _Connection) -> None:
-        head: Any = source.head
-        super().__init__(head, dict(head.fields.values()), head.status, preload_content=False,
-                         original_response=head, request_method=head._method)
-        self.source = source
-        source.socket.close()
+def _chunks(response: requests.Response, timeout: Callable[[], float]) -> Iterator[bytes]:
+    """Reads the body. `timeout` gives the silence that is allowed before the next chunk."""
+    chunks = response.iter_content(8192)  # a slow link overruns a deadline by one chunk
+    raw: Any = response.raw
+    while (seconds := timeout()) > 0:
+        with contextlib.suppress(AttributeError):  # the connection is already released
+            raw.connection.sock.settimeout(seconds)
+        if (chunk := next(chunks, None)) is None:
+            return
+        yield chunk
+    raise requests.Timeout("timed out while reading the response")
 
 
 class _Body:
     """The response of a watch."""
 
     def __init__(self, response: requests.Response) -> None:
-        self._connection: _Connection = vars(response)["raw"].source
-        self._descriptor = self._connection.head.fileno()
+        self._response, self._descriptor, self._timeout = response, response.raw.fileno(), 0.0
         self._socket = socket.fromfd(self._descriptor, socket.AF_INET, socket.SOCK_STREAM)
-        self._response = response  # its end would close the connection
+        self._chunks = _chunks(response, lambda: self._timeout)
 
     async def read(self, timeout: float) -> bytes:
-        return self._connection.read(timeout)
+        self._timeout = timeout
+        return next(self._chunks, b"")
 
     def hang_up(self) -> None:
         """Wakes the thread that reads. A forked process that has a copy of the socket cannot keep it open."""
@@ -523,66 +417,71 @@ class _Body:
                 os.dup2(unconnected.fileno(), self._descriptor, inheritable=False)
 
 
-class _Pool:
-    """The idle connections of one process. It takes no lock, because a signal handler may use or close the client."""
+class _Route:
+    """The connections to one server. requests chooses the proxy and the certificates, but urllib3 sends each request
+    directly, because a session of requests would double the CPU time of a call."""
+
+    def __init__(self, server: str, size: int, verify: str | bool, cert: tuple[str, str] | None) -> None:
+        url = urllib3.util.parse_url(server)
+        adapter: Any = requests.adapters.HTTPAdapter(pool_maxsize=size)
+        proxy = requests.utils.select_proxy(server, requests.utils.get_environ_proxies(server))
+        proxy = proxy and requests.utils.prepend_scheme_if_needed(proxy, "http")
+        self.pool = (adapter.proxy_manager_for(proxy) if proxy else adapter.poolmanager).connection_from_url(server)
+        self._name_files = functools.partial(adapter.cert_verify, self.pool, server, _ca_path(verify), cert)
+        is_forwarded = self.pool.proxy and url.scheme == "http"  # otherwise a proxy is only a tunnel
+        self._prefix = (f"http://{url.netloc}" if is_forwarded else "") + (url.path or "")
+
+    def ask(self, request: _Request, timeouts: urllib3.Timeout) -> Any:
+        self._name_files()  # of the certificates; if one is missing, the error has its path
+        try:
+            return self.pool.urlopen(request.method, self._prefix + request.target, request.body or None,
+                                     request.headers, timeout=timeouts, retries=False, redirect=False,
+                                     assert_same_host=False, preload_content=False, enforce_content_length=True)
+        except (OSError, urllib3.exceptions.HTTPError) as error:
+            raise _transport_error(error, not re.search("NewConnection|NameResolution|ConnectTimeout",
+                                                        repr(error))) from error
+
+
+class _Routes:
+    """The connections of one process."""
 
     def __init__(self, size: int) -> None:
         self._size = size
-        self._idle: dict[str, list[_Connection]] = {}
+        self._routes: dict[str, _Route] = {}
 
     async def send(self, server: str, request: _Request, timeout: float, limit: _Deadline, *, verify: str | bool,
                    cert: tuple[str, str] | None, stream: bool) -> requests.Response:
         if (left := limit.left()) <= 0:
             raise _NotConnected("timed out")
-        idle, pieces = self._idle.setdefault(server, []), []
-        connection = self._get(idle) or _Connection(server, min(timeout, left), verify, cert)
+        timeouts = urllib3.Timeout(connect=timeout, read=timeout, total=None if left == math.inf else left)
+        routes = self._routes
+        route = routes.get(server) or routes.setdefault(server, _Route(server, self._size, verify, cert))
         try:
-            head = connection.ask(request, timeout, limit)
-            response = _response(server + request.target, head.status, head.reason, head.fields.values())
-            if stream and head.status == 200:
-                response.raw = _Streamed(connection)
+            raw = route.ask(request, timeouts)
+            response = _response(server + request.target, raw.status, raw.reason, raw.headers.items())
+            response.raw = raw
+            if stream and raw.status == 200:
                 return response
-            while piece := connection.read(min(timeout, limit.left())):
-                pieces.append(piece)
-            head.close()
-        except BaseException:
-            connection.close()
-            raise
-        self._put(server, idle, connection)
-        return _with_body(response, pieces)
+            with response:
+                return _with_body(response, list(_chunks(response, lambda: min(timeout, limit.left()))))
+        finally:
+            if routes is not self._routes:
+                self._close(routes)
 
-    def hang_up(self) -> None:
-        """The requests that are in progress close their connections themselves."""
-        old, self._idle = self._idle, {}
-        for idle in old.copy().values():
-            self._close_all(idle)
+    def hang_up(self, is_idle: bool) -> None:
+        """A signal handler may have interrupted a request that holds a lock of urllib3. So the requests that are in
+        progress close their connections themselves."""
+        old, self._routes = self._routes, {}
+        if is_idle:
+            self._close(old)
 
-    __del__ = hang_up
-
-    def _get(self, idle: list[_Connection]) -> _Connection | None:
-        with contextlib.suppress(IndexError):
-            while wait_for_read((connection := idle.pop()).socket, 0):  # the node has closed it
-                connection.close()
-            return connection
-        return None
-
-    def _put(self, server: str, idle: list[_Connection], connection: _Connection) -> None:
-        if connection.head.will_close or len(idle) >= self._size:
-            return connection.close()
-        idle.append(connection)
-        if self._idle.get(server) is not idle:
-            self._close_all(idle)
-
-    def _close_all(self, idle: list[_Connection]) -> None:
-        try:
-            while True:
-                idle.pop().close()
-        except IndexError:
-            pass
+    def _close(self, routes: dict[str, _Route]) -> None:
+        for route in list(routes.values()):
+            route.pool.close()
 
 
 class _Threads:
-    Latch, Pool = _Latch, _Pool
+    Latch, Pool = _Latch, _Routes
 
     def per_owner(self, create: Callable[[], _T]) -> "_PerProcess[_T]":
         return _PerProcess(create)
@@ -739,7 +638,7 @@ def _links_class() -> Any:
                 transport.set_write_buffer_limits(2**30)  # aiohttp logs an error if a paused upload is aborted
             return link.connection
 
-        def hang_up(self) -> None:
+        def hang_up(self, is_idle: bool = False) -> None:
             """From now on, each request closes its connection. `close` would also end the running requests."""
             self._has_hung_up = True
             while self._conns and self._pid == os.getpid() and not self._loop.is_closed():
@@ -1005,7 +904,7 @@ class _Connections:
         self.pool = runtime.Pool(4 * max_connections)
 
     def hang_up(self) -> None:
-        self.pool.hang_up()
+        self.pool.hang_up(is_idle=not any(lane._running for lane in self.lanes.values()))
 
 
 # ---- forks ----

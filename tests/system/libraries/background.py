@@ -200,7 +200,7 @@ class Python(Secure):
         self.assertIsNone(self.db.get(self.key))
 
     def test_close_at_each_line_of_a_call(self):
-        """A signal handler runs between any two lines, also while the pool hands out or takes back a connection."""
+        """A signal handler runs between any two lines, also while urllib3 holds a lock."""
         self.run_python("""
             def close_in(function, wanted):
                 def trace(frame, event, _):
@@ -222,7 +222,7 @@ class Python(Secure):
                 client.close()
                 assert db.get(key) is None
                 return len(lines) >= wanted
-            for function in "_get", "_put", "lease", "_start_renewals", "wait", "_release":
+            for function in "_get", "_put", "lease", "_start_renewals", "wait", "_release":  # two are urllib3's
                 wanted = 1
                 while close_in(function, wanted):
                     wanted += 1
