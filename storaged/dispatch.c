@@ -68,15 +68,15 @@ void storaged_on_progress(void *context)
     (void)bus_server_flush(storaged->server);
 }
 
-/* Applies entries until the reply is full, the time is over, or they have changed `room` bytes of
+/* Applies entries until the reply is full, the time is over, or they have changed `allowance` bytes of
  * pages: each of several large deletes may need most of the memory. Returns 0 or the error of
  * store_apply. */
-static int storaged_apply_list(struct storaged *storaged, uint64_t first_index, uint64_t room,
+static int storaged_apply_list(struct storaged *storaged, uint64_t first_index, uint64_t allowance,
                                struct message_list *list)
 {
     uint64_t now_ms = clock_monotonic_ms(), until_ms = now_ms + LIMIT_APPLY_MS_SOFT;
     const struct pager *pager = store_pager(storaged->store);
-    uint64_t dirty_bytes_max = pager_dirty_bytes(pager) + room;
+    uint64_t dirty_bytes_max = pager_dirty_bytes(pager) + allowance;
     struct apply_entry entry;
     storaged->applying_ms = now_ms + APPLYING_MS;
     while (storaged->reply.length < LIMIT_APPLIED_BYTES_SOFT && clock_monotonic_ms() < until_ms &&
@@ -140,7 +140,7 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     struct applied_head *head = &reply.applied;
     struct message_list list, calls;
     struct apply_and_answer_head apply;
-    uint64_t bytes = request->body.left, room = store_room_for(storaged->store, bytes);
+    uint64_t bytes = request->body.left, allowance = store_allowance_for(storaged->store, bytes);
     int code = decode_apply(request, &apply, &calls, &list);
     if (code)
         return code;
@@ -155,9 +155,9 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     size_t results_at = storaged->reply.length;
     if (!is_next) {
         head->status = PROTO_STATUS_GAP;
-    } else if (!room || !storaged_reserve(storaged, bytes, list.left)) {
+    } else if (!allowance || !storaged_reserve(storaged, bytes, list.left)) {
         head->status = PROTO_STATUS_BUSY;
-    } else if ((code = storaged_apply_list(storaged, apply.first_index, room, &list))) {
+    } else if ((code = storaged_apply_list(storaged, apply.first_index, allowance, &list))) {
         if (!pager_lacks_space(code))
             storaged_stop_at_entry(storaged, code); /* raftd sends them to the next process */
         head->status = PROTO_STATUS_BUSY;

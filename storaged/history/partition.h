@@ -33,8 +33,8 @@ struct partition {
     unsigned users; /* counted by the overlays */
     bool is_sampled;
     struct partition_place read; /* in the current pass */
-    uint64_t seen;            /* changes that could have become a part of the sample */
-    uint64_t seen_bytes;      /* about what overlays need for these */
+    uint64_t seen;               /* changes that could have become a part of the sample */
+    uint64_t seen_bytes;         /* about what overlays need for these */
     size_t part_bytes; /* the share of each part, unless that needs more than `count_max` parts */
     unsigned count, count_max, dropped_count;
     struct part parts[];

@@ -149,7 +149,7 @@ static uint64_t extra_bytes(const struct store *store)
     return has_space && pager_frozen_bytes(store->pager) + extra > limit ? extra : 0;
 }
 
-uint64_t store_room_for(const struct store *store, uint64_t bytes)
+uint64_t store_allowance_for(const struct store *store, uint64_t bytes)
 {
     uint64_t extra = extra_bytes(store), dirty = pager_dirty_bytes(store->pager);
     if (!extra)

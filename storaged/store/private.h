@@ -117,7 +117,7 @@ uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys);
  * its lease, and one with a separate origin. This differs between nodes (lineage.h). */
 uint64_t store_leaves_of_key(const struct store *store, bool has_lease);
 /* An entry is about to change at most so many leaves. Returns -EBUSY if it must wait for the open
- * checkpoint. Then store_room_for admits no further attempt, each of which would count the keys again. */
+ * checkpoint. Then store_allowance_for admits no further attempt, each of which would count the keys again. */
 int store_admit_leaves(struct store *store, uint64_t leaves);
 /* The same for leaves that need more space than store_reserve expects. Returns 0 if a checkpoint will
  * fit the disk, or an error of store_apply. */

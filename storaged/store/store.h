@@ -182,7 +182,7 @@ void store_note_change(struct store *store);
 bool store_is_full(const struct store *store);
 /* How many bytes of pages a batch of entries with `bytes` bytes may change before its remaining entries
  * must wait. 0: all of them must wait for the checkpoint. */
-uint64_t store_room_for(const struct store *store, uint64_t bytes);
+uint64_t store_allowance_for(const struct store *store, uint64_t bytes);
 /* No checkpoint can begin within an entry. So if a large delete changes more pages than fit so many
  * bytes, it writes the others ahead of the checkpoint (pager_spill). */
 void store_limit_entry_memory(struct store *store, uint64_t bytes);

@@ -166,7 +166,7 @@ START_TEST(test_dispatch_applies_only_small_entries_beside_a_large_checkpoint)
         ck_assert_uint_eq(status_of_put(puts++), PROTO_STATUS_OK);
         ck_assert_uint_eq(status_of_large_command(kind, lease), PROTO_STATUS_BUSY);
         /* raftd repeats the entry, but its keys are not counted again. */
-        ck_assert(kind == LARGE_VALUE || !store_room_for(store, 0));
+        ck_assert(kind == LARGE_VALUE || !store_allowance_for(store, 0));
     }
     store->has_postponed_entry = false;
     while (status_of_put(puts) == PROTO_STATUS_OK)
