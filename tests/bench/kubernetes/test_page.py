@@ -174,7 +174,8 @@ class Writer(unittest.TestCase):
     def test_figures(self):
         self.assertEqual(page.publish(self.made_up, self.root), [])
         files = self.files()
-        for text in ("| get | 300<br>(90.0–5,000) | 100<br>(100–200) | **3.00**<br>(0.90–50.0) | **0.07**<br>2.00 / 30.0 |",
+        for text in ("| get | 300<br>(90.0–5,000) | 100<br>(100–200) | "
+                     "**3.00**<br>(0.90–50.0) | **0.07**<br>2.00 / 30.0 |",
                      "| cold: p99 of updates, ms | 2.00 (2.00–2.00) | 30.0 (30.0–30.0) |",
                      "| get (3 nodes, TLS, 20,000 objects): requests per second | 1 of 5 | 300 | 100 |\n"
                      "| list (1 node, 5,000 objects): requests per second | 4 of 5 | 50.0 | 100 |\n"
