@@ -58,7 +58,7 @@ static void begin_partition(struct overlay *overlay)
 {
     struct overlays *overlays = overlay->owner;
     size_t part_bytes =
-        MIN(bytes_of(overlay) / 3 * 2, overlays->all_bytes_max / (OVERLAY_PARTS_KEPT + 2));
+        MIN(bytes_of(overlay) / 3 * 2, overlays->all_bytes_max / OVERLAY_PARTS_IN_MEMORY_MIN);
     overlays->bytes -= bytes_of(overlay);
     key_list_free(&overlay->keys);
     overlay->read.log = span_log_begin(&overlay->span);
@@ -119,11 +119,18 @@ static struct overlay *find_largest(const struct overlays *overlays)
     return largest;
 }
 
-/* Frees an unused overlay of this partition, or with nullptr, of any. Returns false if there is none. */
-static bool free_least_recent(struct overlays *overlays, const struct partition *partition)
+/* A page of a list may cross the end of a part. Further parts only save work if the range is read again,
+ * as when etcdd has measured a response and then sends it. */
+static bool is_spare(const struct overlay *overlay)
+{
+    return overlay->partition && overlay->partition->users > 2;
+}
+
+/* Returns false if no such overlay is unused. */
+static bool free_least_recent(struct overlays *overlays, bool must_be_spare)
 {
     struct overlay *overlay = TAILQ_FIRST(&overlays->list);
-    while (overlay && (overlay->users || (partition && overlay->partition != partition)))
+    while (overlay && (overlay->users || (must_be_spare && !is_spare(overlay))))
         overlay = TAILQ_NEXT(overlay, link);
     if (!overlay)
         return false;
@@ -139,13 +146,12 @@ static void limit_memory(struct overlay *grown)
     if (shrinkable_bytes(grown) > overlays->each_bytes_max)
         shrink(grown);
     while (overlays->bytes > overlays->all_bytes_max) {
+        if (free_least_recent(overlays, true))
+            continue;
         struct overlay *largest = find_largest(overlays);
-        const struct partition *partition = largest ? largest->partition : nullptr;
-        if (partition && partition->users > 2 && free_least_recent(overlays, partition))
-            continue; /* a list needs at most two parts at a time */
         if (largest)
             shrink(largest);
-        else if (!free_least_recent(overlays, nullptr))
+        else if (!free_least_recent(overlays, false))
             return;
     }
 }
@@ -335,8 +341,8 @@ static struct overlay *hold(struct overlays *overlays, const struct span *span,
                                 .read.log = span_log_begin(span),
                                 .partition = partition};
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
-    if (partition && ++partition->users > OVERLAY_PARTS_KEPT)
-        (void)free_least_recent(overlays, partition);
+    if (partition)
+        partition->users++;
     return overlay;
 }
 
@@ -432,7 +438,7 @@ void overlay_release(struct overlay **held)
     TAILQ_REMOVE(&overlays->list, overlay, link);
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
     if (overlays->unused_count > OVERLAYS_UNUSED_MAX)
-        (void)free_least_recent(overlays, nullptr);
+        (void)free_least_recent(overlays, false);
 }
 
 void overlays_init(struct overlays *overlays)

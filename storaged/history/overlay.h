@@ -14,15 +14,14 @@
 #include <sys/queue.h>
 
 /* An overlay or a partition may always have MIN, and at most MAX: about 100,000 keys, or the places of 3
- * million changes. While all together exceed SIZING_HISTORY_INDEX_BYTES, the largest one shrinks. An
- * overlay does so by getting a partition. If it has one, it drops its farther half, and so does a
- * partition. The changes of that half must then be read again. */
+ * million changes. While all together exceed SIZING_HISTORY_INDEX_BYTES, the parts that lists have passed
+ * are freed, and then the largest one shrinks. An overlay does so by getting a partition. If it has one, it
+ * drops its farther half, and so does a partition. The changes of that half must then be read again. */
 #define OVERLAY_BYTES_MIN (1u << 20)
 #define OVERLAY_BYTES_MAX (16u << 20)
 #define OVERLAYS_UNUSED_MAX 64u /* then the least recently used one is freed */
 constexpr unsigned OVERLAY_PARTS = 512; /* of a partition, at most */
-/* Of one partition. A page of a list may cross the end of a part, and then counts its keys again. */
-constexpr unsigned OVERLAY_PARTS_KEPT = 4;
+constexpr unsigned OVERLAY_PARTS_IN_MEMORY_MIN = 6; /* so many fit SIZING_HISTORY_INDEX_BYTES */
 /* A replaced value up to this size is copied, because finding it again would take much longer. */
 constexpr size_t OVERLAY_VALUE_BYTES_MAX = 256;
 

@@ -49,7 +49,7 @@ START_TEST(test_past_pages_read_the_log_and_count_the_keys_once)
 END_TEST
 
 /* The changed keys need ten times the memory of an overlay. They were written in order, or scattered. */
-START_TEST(test_past_pages_of_a_mass_change_take_each_change_three_times)
+static void list_after_mass_change(bool is_tight)
 {
     enum { KEYS = 40000, PAGE = 500 };
     uint8_t key[LIMIT_KEY_BYTES_CAP];
@@ -57,6 +57,8 @@ START_TEST(test_past_pages_of_a_mass_change_take_each_change_three_times)
     struct store *store = caller_store(&caller);
     struct overlays *overlays = caller_overlays(&caller);
     overlays->each_bytes_max = 512u << 10;
+    if (is_tight)
+        overlays->all_bytes_max = 5 * overlays->each_bytes_max;
     count_versions();
     forget_everything(KEYS);
     has_lineage = true;
@@ -78,11 +80,24 @@ START_TEST(test_past_pages_of_a_mass_change_take_each_change_three_times)
         do
             ck_assert(check_scan(&page, 0));
         while (turn_pages(&page, PAGE));
-        ck_assert_uint_lt(overlays->changes_read, 5 * KEYS); /* the first page counts all keys */
+        /* The first page counts all keys, and its parts are kept if they fit the memory. */
+        ck_assert_uint_lt(overlays->changes_read, is_tight ? 5 * KEYS : 3 * KEYS + KEYS / 4);
+        ck_assert_uint_le(overlays->bytes, overlays->all_bytes_max);
         overlays_forget(overlays);
         ck_assert_uint_eq(overlays->bytes, 0);
     }
     caller_close(&caller);
+}
+
+START_TEST(test_past_pages_of_a_mass_change_take_each_change_three_times)
+{
+    list_after_mass_change(false);
+}
+END_TEST
+
+START_TEST(test_past_pages_of_a_mass_change_stay_linear_in_little_memory)
+{
+    list_after_mass_change(true);
 }
 END_TEST
 
@@ -193,5 +208,6 @@ END_TEST
 
 UNIT_MAIN("past_pages", test_past_pages_read_the_log_and_count_the_keys_once,
           test_past_pages_of_a_mass_change_take_each_change_three_times,
+          test_past_pages_of_a_mass_change_stay_linear_in_little_memory,
           test_past_pages_of_several_revisions_take_turns, test_past_pages_outlast_their_overlay,
           test_past_lists_compete_for_the_cache)
