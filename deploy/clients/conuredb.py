@@ -65,7 +65,7 @@ _FORK_S = 0.1  # in which a forked process finds out whether multiprocessing has
 _REPEATABLE = re.compile(r"GET |HEAD |\w+ /(kv|txn|leases|locks|ttl)\b|(PUT|DELETE) /tokens/")
 _RETRIED = 307, 408, 502, 503, 504
 _REFUSALS = 401, 403, 422, 429, 507  # they say nothing about an earlier attempt
-_BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|doesn't match")
+_BAD_TLS = re.compile("CERTIFICATE|WRONG_VERSION|UNKNOWN_CA|PEM lib|doesn't match")
 _LOOPBACK = re.compile(r"(localhost|127(\.\d+){3}|\[::1])(:\d+)?(/|$)", re.ASCII | re.IGNORECASE)
 _HTTP_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)  # of a method or a header
 _USER_AGENT = "conuredb.py"
@@ -271,7 +271,7 @@ class _NotConnected(requests.ConnectionError):
 
 def _transport_error(error: Exception, is_connected: bool) -> requests.RequestException:
     """A call judges both runtimes alike. The libraries keep only the text of some TLS errors."""
-    if re.search(r"\[SSL|doesn't match", str(error)):
+    if re.search(r"\[SSL|\[X509|doesn't match", str(error)):
         return requests.exceptions.SSLError(str(error))
     if not is_connected:
         return _NotConnected(f"cannot connect: {error}")
@@ -299,18 +299,20 @@ def _query(params: Any) -> str:
     return urllib.parse.urlencode([pair for pair in pairs if pair[1] is not None], doseq=True)
 
 
-def _request(method: str, path: str, headers: Mapping[str, str | None], params: Any = None, data: Any = None,
+def _request(method: str, path: str, headers: Mapping[str, str | bytes | None], params: Any = None, data: Any = None,
              json: Any = None) -> _Request:
     """Takes the options as requests does. A file or an iterator is read at once, because a retry needs it again."""
     target, fields = _target(path), {"User-Agent": _USER_AGENT}
     if params and (query := _query(params)):
         target += ("&" if "?" in target else "?") + query
-    if isinstance(data, Mapping):
-        raise TypeError("no route takes a form: pass a dictionary as `json` or `params`")
+    if isinstance(data, (Mapping, list, tuple)):
+        raise TypeError("no route takes a form: pass the fields as `json` or `params`")
     if json is not None and not data:
         data, fields["Content-Type"] = _to_json(json), "application/json"
-    body = to_bytes(data) if isinstance(data, (str, bytes, bytearray)) else b"".join(map(to_bytes, data or ()))
-    fields |= {name.title(): value for name, value in headers.items() if value is not None}
+    pieces: Any = [data] if isinstance(data, (str, bytes, bytearray, memoryview)) else data or ()
+    body = b"".join([to_bytes(piece) if isinstance(piece, str) else piece for piece in pieces])
+    fields |= {name.title(): value.decode("latin1") if isinstance(value, bytes) else value
+               for name, value in headers.items() if value is not None}
     if body or method not in ("GET", "HEAD"):
         fields["Content-Length"] = str(len(body))
     if not (all(map(_HTTP_NAME.fullmatch, [method, *fields])) and "".join(fields.values()).isprintable()):

@@ -64,10 +64,22 @@ class Http(Secure):
             import unittest
             for token, method, options in (("a\r\nb", "GET", {}), ("", "GET /", {}), ("", "PUT", {"data": {"a": "b"}}),
                                            ("", "GET", {"headers": {"A": "a\r\nb"}}), ("", "PUT", {"files": {}}),
-                                           ("", "GET", {"headers": {"A: b": "c"}})):
+                                           ("", "GET", {"headers": {"A: b": "c"}}), ("", "PUT", {"data": [("a", 1)]})):
                 with unittest.TestCase().assertRaises((ValueError, TypeError)):
                     conuredb.Client(token=token).request(method, "/", **options)""", CONURE_SERVERS=server.url)
         self.assertEqual(server.requests, [])
+
+    def test_bytes_as_header_and_body(self):
+        self.check("""
+            db.request("PUT", "/kv/" + key, headers={"X": b"1"}, data=memoryview(b"a")).raise_for_status()
+            assert db.get(key).value == "a" """)
+
+    def test_file_without_a_certificate_is_no_outage(self):
+        self.check("""
+            import os, unittest
+            for settings in {"ca": os.devnull}, {"cert": (os.devnull, os.devnull)}:
+                with unittest.TestCase().assertRaisesRegex(conuredb.Error, "cannot use the nodes.*TLS has failed"):
+                    conuredb.Client(deadline=20, **settings).put(key, "1")""")
 
     def test_retry_has_the_whole_file(self):
         busy = self.server(lambda _: (503, {}))
