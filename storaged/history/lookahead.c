@@ -224,9 +224,16 @@ int lookahead_read(struct lookahead *lookahead, const struct view *view)
 
 /* ---- users ---- */
 
+/* An erasure moves the changes of its last revision, which a watch of etcd may still ask for. */
+static bool is_outdated(const struct lookahead *lookahead, struct log_position at)
+{
+    uint64_t oldest = lookahead->owner->oldest;
+    return at.revision < oldest && lookahead->oldest != oldest;
+}
+
 static bool covers(const struct lookahead *lookahead, struct log_position at)
 {
-    return !log_position_is_before(at, lookahead->begin) &&
+    return !log_position_is_before(at, lookahead->begin) && !is_outdated(lookahead, at) &&
            (lookahead->is_full ? lookahead_find(lookahead, at) < lookahead->count
                                : !log_position_is_before(lookahead->end, at));
 }
@@ -262,7 +269,8 @@ static struct lookahead *lookahead_new(struct lookaheads *lookaheads, const stru
                                        struct log_position at)
 {
     struct lookahead *added = memory_new(sizeof(*added) + filter->key_bytes + filter->end_bytes);
-    *added = (struct lookahead){.begin = at, .end = at, .read = at, .owner = lookaheads};
+    *added = (struct lookahead){
+        .begin = at, .end = at, .read = at, .oldest = lookaheads->oldest, .owner = lookaheads};
     added->filter = watch_copy(filter, added->filter_bytes);
     LIST_INSERT_HEAD(&lookaheads->by_hash[filter_bucket(filter)], added, same_hash);
     list(added);

@@ -34,6 +34,7 @@ struct lookahead {
     struct log_position read; /* the same as `end`, unless it is full */
     bool is_full;           /* it collects no more, and the change after `end` passes the filter */
     uint64_t keep_until_ms; /* set by its users; 0: it ends with the last one */
+    uint64_t oldest;        /* that of the owner, when it was made */
     unsigned count;
 
     struct lookaheads *owner;
@@ -55,6 +56,7 @@ struct lookaheads {
     TAILQ_HEAD(, lookahead) by_size[LOOKAHEAD_SIZES];
     size_t bytes, each_bytes_max, all_bytes_max;
     uint64_t changes_read; /* so far */
+    uint64_t oldest;       /* change_log_oldest, which the user keeps current */
 };
 
 void lookaheads_init(struct lookaheads *lookaheads);

@@ -309,6 +309,7 @@ static bool step(void *context)
     struct pager_task task = pager_begin_task(store_pager(store));
     struct view *view = store_borrow_view(store);
     uint64_t oldest = first_available(watch, view);
+    watch->old->lookaheads.oldest = change_log_oldest(view);
     if (!watch->unfinished.length)
         begin_reply(watch);
     int code = pager_end_task(task, watch->watch.from < oldest ? -ERANGE : work(watch, view));
