@@ -1,5 +1,5 @@
 # Three nodes on one machine: docker compose -f deploy/compose.yaml up --wait
-# See docs/containers.md.
+# See docs/install.md#containers.
 name: conuredb
 
 x-node: &node

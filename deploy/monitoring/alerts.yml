@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ with $labels.daemon }}{{ . }} responds on no node{{ else }}Prometheus reaches no node{{ end }} of {{ $labels.job }}'
-          runbook: deploy/docs/quorum-loss.md
+          runbook: deploy/docs/backup-restore.md#quorum-loss
 
       - alert: ConureNoLeader
         expr: conure_raft_has_leader == 0 unless on (job) conure_raft_has_leader == 1
@@ -27,7 +27,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'neither {{ $labels.instance }} nor another node knows a leader: writes fail'
-          runbook: deploy/docs/quorum-loss.md
+          runbook: deploy/docs/backup-restore.md#quorum-loss
 
       # Followers with a full disk still append to their logs, so one voter with space keeps the cluster writable.
       # When a quorum has also used up its logs, ConureRequestsFail fires.
@@ -65,14 +65,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has reached its quota, so new keys are refused'
-          runbook: deploy/docs/quota.md#when-the-quota-is-reached
+          runbook: deploy/docs/production.md#when-the-quota-is-reached
 
       - alert: ConureDataDiffers
         expr: conure_raft_state_hash_mismatch_index > 0
         labels: {severity: critical}
         annotations:
           summary: 'the data of {{ $labels.instance }} differs from that of other members: do not restore or recover from it'
-          runbook: deploy/docs/damage.md#members-with-different-data
+          runbook: deploy/docs/troubleshooting.md#members-with-different-data
 
       # ---- requests are slow, or the next failure may affect clients ----
 
@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
-          runbook: deploy/docs/quota.md#when-the-quota-is-reached
+          runbook: deploy/docs/production.md#when-the-quota-is-reached
 
       - alert: ConureQuotaDiffers
         expr: max by (job) (conure_store_quota_bytes) != min by (job) (conure_store_quota_bytes)
@@ -183,7 +183,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the nodes of {{ $labels.job }} have different quotas, so a failover changes the limit'
-          runbook: deploy/docs/quota.md#set-a-quota
+          runbook: deploy/docs/production.md#set-a-quota
 
       # A full disk has its own alerts, and another remedy.
       - alert: ConureHistoryDropped
@@ -198,7 +198,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has found damaged files, and begun {{ $value }} repairs: check its disk'
-          runbook: deploy/docs/damage.md#repair
+          runbook: deploy/docs/troubleshooting.md#repair
 
       - alert: ConureBackupIncomplete
         expr: conure_backup_healthy == 0 or time() - conure_backup_timestamp_seconds > 300
@@ -206,18 +206,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the continuous backup of {{ $labels.instance }} lacks the latest changes'
-          runbook: deploy/docs/point-in-time.md
+          runbook: deploy/docs/backup-restore.md#point-in-time-recovery
 
       - alert: ConureCertificateExpires
         expr: conure_certificate_expires_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          runbook: deploy/docs/tls.md
+          runbook: deploy/docs/security.md#tls
 
       - alert: ConureClientCertificateExpires
         expr: conure_client_certificate_expires_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          runbook: deploy/docs/rotation.md#client-certificates
+          runbook: deploy/docs/security.md#client-certificates

@@ -41,7 +41,7 @@ const char *distrust_reason(enum distrust cause)
 int distrust_describe(enum distrust cause, struct problem *problem)
 {
     problem_set(problem, HTTP_FORBIDDEN, sentence_certificate_refused,
-                cause == DISTRUST_MISSING ? MISSING "; see deploy/docs/tls.md#mtls"
+                cause == DISTRUST_MISSING ? MISSING "; see deploy/docs/security.md#mtls"
                                           : distrust_reason(cause));
     problem->code =
         cause > DISTRUST_UNKNOWN_CA ? reason_certificate_flawed : reason_certificate_refused;

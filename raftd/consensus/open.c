@@ -25,7 +25,7 @@ static int add_remedy(int code, struct error *error)
         return code;
     (void)mknod(DATADIR_REFUSED_PATH, S_IFREG | 0600, 0); /* for the doctor */
     struct error cause = *error;
-    return error_set(error, code, "%s; deploy/docs/damage.md has the remedy%s", cause.text,
+    return error_set(error, code, "%s; deploy/docs/troubleshooting.md#damaged-files has the remedy%s", cause.text,
                      file_is_present(DATADIR_REPLICATED_PATH)
                          ? ""
                          : ", such as conure-launch restore --salvage");

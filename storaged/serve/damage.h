@@ -17,7 +17,7 @@
 
 #define DAMAGE_REMEDY_ALONE                                                                        \
     "no other member has a copy: restore a backup, or run conure-launch restore --salvage "        \
-    "(deploy/docs/damage.md)"
+    "(deploy/docs/troubleshooting.md#damaged-files)"
 
 struct damage {
     bool is_unusable;

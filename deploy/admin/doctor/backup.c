@@ -11,7 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SECTION "point-in-time.md"
+#define SECTION "backup-restore.md#point-in-time-recovery"
 #define UNDER_WAY "a copy of the data is not complete yet" /* archive_fill_status */
 
 /* No cache answers statvfs. Returns false after a problem. */

@@ -76,11 +76,11 @@ static const char *section_of(const struct fetched *answer)
                     {421, "configuration.md"},
                     {503, "troubleshooting.md#errors-or-high-latency"},
                     {504, "troubleshooting.md#errors-or-high-latency"},
-                    {507, "quota.md#when-the-quota-is-reached"}};
+                    {507, "production.md#when-the-quota-is-reached"}};
     for (size_t i = 0; i < sizeof(sections) / sizeof(*sections); i++)
         if (sections[i].status == answer->status)
             return sections[i].section;
-    return "log-events.md#log-events";
+    return "monitoring.md#log-events";
 }
 
 /* ---- store and read ---- */

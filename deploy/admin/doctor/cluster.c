@@ -50,7 +50,7 @@ static void report_stranger(const struct config *config, const char *id, const c
                         id);
     else if (readiness_lacks_data(json_get_text(ready.json, "code")))
         finding_problem(
-            "quorum-loss.md",
+            "backup-restore.md#quorum-loss",
             "%s runs, but without its data, so it does not count towards the quorum" THEN
             "With seeds, it joins again once there is a leader: start all members that have their "
             "data." THEN "Only if those are too few: stop all nodes, run conure-launch recover on "
@@ -228,7 +228,7 @@ static void check_seed(const struct config *config, const char *url)
     else if (fetched_has_reason(&answer, reason_needs_https))
         report_seed(url, sentence_needs_https);
     else if (!config->bootstrap && answer.is_dropped)
-        finding_problem("autoscaling.md#if-no-node-is-ready",
+        finding_problem("clustering.md#if-no-node-is-ready",
                         "the seed %s closes each connection, as a load balancer does while no "
                         "node is ready: %s",
                         url, answer.reason);

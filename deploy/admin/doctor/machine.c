@@ -39,7 +39,7 @@ void check_directory(struct doctor *doctor)
     struct error error = {""};
     uid_t user = user_of_node();
     if (doctor->is_new && !staging_has_data() && elsewhere_check(doctor->config, &error)) {
-        finding_problem("bootstrap.md#safeguards-against-a-second-cluster", "%s", error.text);
+        finding_problem("production.md#safeguards-against-a-second-cluster", "%s", error.text);
         return;
     }
     if (doctor->is_new) {
@@ -101,7 +101,7 @@ void check_store(struct doctor *doctor)
         finding_ok("not checked, because a storaged is using it");
     else if (code)
         finding_problem(
-            "damage.md#what-needs-an-operator", "%s: %s", output,
+            "troubleshooting.md#what-needs-an-operator", "%s: %s", output,
             file_is_present(DATADIR_REPLICATED_PATH)
                 ? "start the node and run conure-repl scrub; the other members repair it. If none "
                   "is intact, run conure-launch restore --salvage"
@@ -119,7 +119,7 @@ void check_repairs(struct doctor *doctor)
     glob_t kept = {0};
     if (!doctor->is_new && !glob(DATADIR_LOST_TREE_PREFIX "*", 0, NULL, &kept))
         finding_warning("%s may have the only copy of a write: see "
-                        "deploy/docs/damage.md#a-write-that-the-others-have-lost",
+                        "deploy/docs/troubleshooting.md#a-write-that-the-others-have-lost",
                         kept.gl_pathv[0]);
     globfree(&kept);
 }

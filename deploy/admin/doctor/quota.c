@@ -101,7 +101,7 @@ static void report_use(const struct config *config, const cJSON *status, double 
     }
     buffer_append(&text, "", 1);
     if (used >= quota)
-        finding_problem("quota.md#when-the-quota-is-reached", "%s", text.bytes);
+        finding_problem("production.md#when-the-quota-is-reached", "%s", text.bytes);
     else if (is_near)
         finding_warning("%s", text.bytes);
     else

@@ -140,7 +140,7 @@ static void print_client(const struct advice *advice)
         printf("\nAll clients need a certificate, also curl and browsers. Yours is "
                "%s/admin/client.pem.\n"
                "Give it only to administrators. To use it for the console, see\n"
-               "deploy/docs/tls.md#browser-certificates in the manual.\n",
+               "deploy/docs/security.md#browser-certificates in the manual.\n",
                advice->directory);
     print_rights(roster);
     print_tokens(roster);

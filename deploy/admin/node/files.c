@@ -196,7 +196,7 @@ static void check_content(const struct config *config, const char *section)
 
 void files_check_certificate(const struct config *config)
 {
-    static const char section[] = "tls.md";
+    static const char section[] = "security.md#tls";
     const struct named_file files[] = {
         {"tls_cert", config->tls_cert, section, PUBLIC},
         {"tls_key", config->tls_key, section, GROUP_SECRET},
@@ -221,7 +221,7 @@ void files_check_identity(const struct config *config)
     else if (certificate_is_valid_for(host))
         finding_ok("%s, at %s, which its certificate names", config->node_id, host);
     else
-        finding_problem("tls.md",
+        finding_problem("security.md#tls",
                         "the certificate %s does not name %s, so clients and other nodes refuse "
                         "it at that address" THEN "If it is that of another node, copy the right "
                         "one. Otherwise issue one for this address, or correct "

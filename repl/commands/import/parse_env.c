@@ -1,6 +1,6 @@
 /* Parses a .env file. The format has no standard, so this follows the rules that Docker Compose
  * documents, which mostly agree with sh, python-dotenv and Node's dotenv. A value that would depend on
- * the environment or on a command is refused. deploy/docs/import.md lists the rules. */
+ * the environment or on a command is refused. deploy/docs/config-files.md#import-configuration-files lists the rules. */
 #include "repl/commands/import/import_document.h"
 
 #include "repl/client/limits.h"

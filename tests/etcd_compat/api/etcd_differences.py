@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks four rows of deploy/docs/etcd-differences.md: revisions, watch responses, defrag and leader changes.
+"""Checks four rows of deploy/docs/etcd.md: revisions, watch responses, defrag and leader changes.
 
 usage: etcd_differences.py BUILD|--etcd [CLASS[.TEST] ...]
 

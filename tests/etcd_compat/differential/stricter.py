@@ -1,5 +1,5 @@
 """The permissions that ConureDB requires, and etcd 3.4.23 or 3.5.16 does not.
-deploy/docs/etcd-differences.md lists them.
+deploy/docs/etcd.md lists them.
 
 etcd still decides whether the user has them: it gets a transaction that needs them and has no effect. If it denies
 that, ConureDB must deny the request. Otherwise etcd gets the request.

@@ -69,7 +69,7 @@ def up(network, services, order):
 
 def read_token(nodes):
     """With the command in the manual."""
-    name, command = re.search(r"exec -T (\w+) (.*?)\)", (SOURCE / "deploy/docs/containers.md").read_text()).groups()
+    name, command = re.search(r"exec -T (\w+) (.*?)\)", (SOURCE / "deploy/docs/install.md").read_text()).groups()
     return nodes[name].container.execute(command.split()).stdout.strip()
 
 

@@ -314,8 +314,8 @@ def previous_release():
 
 @step
 def lone_container():
-    """The example of deploy/docs/containers.md, with kubectl in place of podman."""
-    lines = re.search(r"```sh\npodman build.*?\n(.*?)```", (SOURCE / "deploy/docs/containers.md").read_text(), re.S)[1]
+    """The example of deploy/docs/install.md, with kubectl in place of podman."""
+    lines = re.search(r"```sh\npodman build.*?\n(.*?)```", (SOURCE / "deploy/docs/install.md").read_text(), re.S)[1]
     first, run, rest = lines.replace("\\\n", "").split("\n", 2)
 
     def container(name, line):

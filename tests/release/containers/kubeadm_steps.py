@@ -188,11 +188,11 @@ def tell_kubernetes():
 
 
 def pause_controllers():
-    """With the commands of undo-kubernetes.md, whose own test has no static pods."""
+    """With the commands of undo.md, whose own test has no static pods."""
     def is_running():
         return "kube-controller" in call("ps", "-eo", "comm")
 
-    stop, start = re.findall(r"`(mv .*?)`", (STAGED / "deploy/docs/undo-kubernetes.md").read_text())
+    stop, start = re.findall(r"`(mv .*?)`", (STAGED / "deploy/docs/undo.md").read_text())
     assert is_running()
     operator.type(stop)
     wait_for("the controller manager has stopped", lambda: not is_running())

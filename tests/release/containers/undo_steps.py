@@ -1,4 +1,4 @@
-"""Runs the commands of undo-kubernetes.md, and causes or checks its events. It runs on the node of cluster.sh."""
+"""Runs the commands of undo.md, and causes or checks its events. It runs on the node of cluster.sh."""
 import json
 import os
 import pathlib
@@ -16,7 +16,7 @@ from system.docs import examples
 
 timing.PATIENCE_S = harness.TIMEOUT_S = 900
 timing.POLL_S = 1
-PAGE = pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/undo-kubernetes.md"
+PAGE = pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/undo.md"
 CLUSTER = pathlib.Path(__file__).with_name("cluster.sh")
 STORE = "https://10.77.0.11"
 ETCDCTL = (*harness.etcdctl(f"{STORE}:2379"), "--cacert=pki/kube/ca.pem", "--cert=pki/kube/cert.pem",
@@ -158,7 +158,7 @@ def type_command(command, expected):
 def main():
     set_up()
     incident = None
-    for prompt, command, lines in examples.split(PAGE):
+    for prompt, command, lines in examples.split(PAGE, "undo-kubernetes"):
         if prompt:
             type_command(re.sub(r"--at \d+", f"--at {incident.moment}", command), "".join(lines))
         elif command == "the objects are back":

@@ -168,7 +168,7 @@ START_TEST(test_https_asks_clients_for_certificates)
     TYPES(0, "curl -sS --cacert %s/tls/ca.pem https://localhost:%u/status", node.folder,
           node.http_port);
     ck_assert_ptr_nonnull(strstr(output, "only clients with a certificate of its authority"));
-    ck_assert_ptr_nonnull(strstr(output, "no certificate; see deploy/docs/tls.md#mtls"));
+    ck_assert_ptr_nonnull(strstr(output, "no certificate; see deploy/docs/security.md#mtls"));
     /* Like a kubelet. The probes do not make the connection trusted. */
     TYPES(0,
           "curl -sSk --path-as-is -H 'Host: 10.1.2.3:8081' -o /dev/null "

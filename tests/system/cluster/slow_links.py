@@ -143,7 +143,7 @@ class Firewall(Case):
         for other in others:
             other.kill()
         text = self.doctor(node, "quorum_unreachable")
-        self.assertIn("quorum-loss.md", text)
+        self.assertIn("backup-restore.md", text)
         self.assertNotIn("has a leader", text)
 
     def test_doctor_tells_a_frozen_member_and_a_missing_route(self) -> None:

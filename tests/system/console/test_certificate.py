@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """The console of a cluster from init works with an exception for the node's certificate, as production.md advises, and
-with the browser certificate of tls.md."""
+with the browser certificate of security.md."""
 
 import os
 import pathlib
@@ -17,7 +17,7 @@ from support.lib.process import Process
 from support.lib.testing import run_tests
 
 BUILD = pathlib.Path(os.environ["CONURE_BIN"]).resolve()
-PAGE = pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/tls.md"
+PAGE = pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/security.md"
 
 
 def commands_of_the_manual() -> list[str]:
@@ -64,7 +64,7 @@ class CertificateTest(unittest.TestCase):
 
     def test_certificate_of_the_administrator_beside_kubernetes(self) -> None:
         self.start("--client kube")
-        self.assertIn("tls.md#browser-certificates", self.advice)
+        self.assertIn("security.md#browser-certificates", self.advice)
         self.run_commands(*commands_of_the_manual())
         browser = self.open_console("admin")
         self.log_in(browser)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Executes the remedies of "What needs an operator" and "Salvage" in deploy/docs/damage.md, and
+"""Executes the remedies of "What needs an operator" and "Salvage" in deploy/docs/troubleshooting.md, and
 "After a salvage" in security.md.
 
 usage: remedies.py BUILD [CASE...]
@@ -30,7 +30,7 @@ from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 
 BUILD = sys.argv.pop(1)
-PAGE = pathlib.Path(__file__).parents[3] / "deploy/docs/damage.md"
+PAGE = pathlib.Path(__file__).parents[3] / "deploy/docs/troubleshooting.md"
 COMMAND = "conure-launch restore --salvage"
 VALUES = {"first": "v"} | {f"k/{i:03}": f"value of {i:03}".ljust(300, ".") for i in range(300)}
 KEYS_OF_A_PAGE = 13
@@ -236,7 +236,7 @@ class Alone(unittest.TestCase):
         log, = (path for path in (node.data / "raft").rglob("*") if b"value of 100" in path.read_bytes())
         intact = log.read_bytes()
         self.assertTrue(files.flip_text(log, b"value of 100"))
-        self.check_refusal("damage.md")
+        self.check_refusal("troubleshooting.md")
         done = launch(node, "doctor")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, r"(?s)Raft log is not checked.*raft/ are damaged.*damage\.md")
@@ -262,7 +262,7 @@ class Alone(unittest.TestCase):
         node.stop()
         self.assertTrue(files.flip_text(files.store_of(node), b"value of 100"))
         self.assertGreaterEqual(request(node.start().http, "GET /kv/k/100")[0], 500)
-        wait_for("the link", lambda: "See deploy/docs/damage.md#what-needs" in launch(node, "doctor").stdout)
+        wait_for("the link", lambda: "See deploy/docs/troubleshooting.md#what-needs" in launch(node, "doctor").stdout)
         printed = launch(node, "restore", "--salvage", move_aside(node)).stdout
         self.assertRegex(printed, "(?s)Lost keys are missing.*If there were other members")
         self.assertNotIn("Uncertain", printed)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the examples of a document against a real node, and compares what they print.
 
-usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT
+usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT [PART]
 
 An example is a block that begins with ```console. Lines that begin with "$ " are commands, which continue in the
 next line after a backslash, or after <<'EOF' up to the line EOF. A command NAME=$(...) sets a variable for the commands
@@ -13,6 +13,9 @@ sizes.
 
 A command with the name of a host in its prompt, such as "node1# ", belongs to a procedure, and runs on that host
 (README.md). The hosts install the programs of BUILD, or with --archive that archive.
+
+A line "<!-- part: NAME -->" begins a part of the document, whose examples do not depend on those of other parts. The
+text before the first such line is the part "main", which is the default.
 
 The test runs in its own network and process namespaces, so that the ports are free and no process remains. Without the
 right to create them, the test is skipped. --rewrite replaces the expected output where the commands print something
@@ -40,6 +43,7 @@ PATIENT_ETCDCTL = 'etcdctl() { command etcdctl --dial-timeout=25s --command-time
 EXPECTED_LIMITS = {"limits.md": ["request_size"]}  # that the examples of a page provoke
 PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
 EVENT = re.compile(r" *<!-- test: (.*) -->")
+PART = re.compile(r"<!-- part: (\S+) -->")
 FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B)?"
 DURATION = r"\b(?:\d[\d.]*(?:ms|[smhd]))+\b"
 Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
@@ -138,43 +142,48 @@ def is_continued(command):
     return command.endswith("\\") or ("<<'EOF'" in command and not command.endswith("\nEOF"))
 
 
-def split(document):
-    """The commands, each with the lines that follow it, and the text between them."""
-    parts, inside = [Example(None, None, [])], False
+def split(document, part="main"):
+    """The commands of that part, or with None of all parts, each with the lines that follow it, and the other text."""
+    examples, inside, current = [Example(None, None, [])], False, "main"
     for line in open(document, encoding="utf-8"):
+        if marker := PART.match(line):
+            current = marker[1]
+        is_chosen = part in (None, current)
         if line.startswith("```"):
-            inside = line.startswith("```console")
-            parts.append(Example(None, None, [line]))
-        elif inside and is_continued(parts[-1].command or ""):
-            parts[-1] = parts[-1]._replace(command=parts[-1].command + "\n" + line.rstrip("\n"))
+            inside = is_chosen and line.startswith("```console")
+            examples.append(Example(None, None, [line]))
+        elif inside and is_continued(examples[-1].command or ""):
+            examples[-1] = examples[-1]._replace(command=examples[-1].command + "\n" + line.rstrip("\n"))
         elif inside and (typed := PROMPT.match(line)):
-            parts.append(Example(typed[1], typed[2], []))
-        elif not inside and (event := EVENT.match(line)):
-            parts += [Example(None, event[1], [line]), Example(None, None, [])]
+            examples.append(Example(typed[1], typed[2], []))
+        elif is_chosen and not inside and (event := EVENT.match(line)):
+            examples += [Example(None, event[1], [line]), Example(None, None, [])]
         else:
-            parts[-1].lines.append(line)
-    return parts
+            examples[-1].lines.append(line)
+    return examples
 
 
 def without_init(document, sections):
-    """The parts of these sections, for a cluster that init has not created."""
-    parts, seen, section = [], set(), None
-    for part in split(document):
-        if not part.command:
-            section = [section, *re.findall(r"^#+ (.*)", "".join(part.lines), re.MULTILINE)][-1]
-        if section in sections and not (part.command or "").startswith(("conure-launch init ", "set up", "keep only")):
-            parts.append(part)
+    """The examples of these sections, for a cluster that init has not created."""
+    examples, seen, section = [], set(), None
+    for example in split(document, None):
+        if not example.command:
+            section = [section, *re.findall(r"^#+ (.*)", "".join(example.lines), re.MULTILINE)][-1]
+        is_for_init = (example.command or "").startswith(("conure-launch init ", "set up", "keep only"))
+        if section in sections and not is_for_init:
+            examples.append(example)
             seen.add(section)
     assert seen == set(sections), f"{document} lacks {set(sections) - seen}"
-    return parts
+    return examples
 
 
-def check(build, document, rewrite, folder, site=None, sections=None):
-    parts = without_init(document, sections) if sections else split(document)
-    if any(part.prompt == "$" for part in parts):
+def check(build, document, rewrite, folder, site=None, part="main", sections=None):
+    examples = without_init(document, sections) if sections else split(document, part)
+    assert any(example.command for example in examples), f"{document} has no examples in the part {part}"
+    if any(example.prompt == "$" for example in examples):
         start_node(build, folder, node_flags(document), EXPECTED_LIMITS.get(os.path.basename(document), []))
     failed, count, text, compare = 0, 0, [], matches
-    for prompt, command, lines in parts:
+    for prompt, command, lines in examples:
         if prompt is None:
             text += lines
             compare = comparison_of(lines)
@@ -182,11 +191,11 @@ def check(build, document, rewrite, folder, site=None, sections=None):
                 site.reset()
                 failed += check(build, os.path.join(os.path.dirname(document), "production.md"), False, folder, site)
             elif command and command.startswith("follow "):
-                page = os.path.join(os.path.dirname(document), command.split()[1])
-                failed += check(build, page, rewrite, folder, site)
+                _, name, *other_part = command.split()
+                failed += check(build, os.path.join(os.path.dirname(document), name), False, folder, site, *other_part)
             elif chosen := re.fullmatch(r"without init, follow (\S+): (.*)", command or ""):
                 page = os.path.join(os.path.dirname(document), chosen[1])
-                failed += check(build, page, False, folder, site, chosen[2].split("; "))
+                failed += check(build, page, False, folder, site, sections=chosen[2].split("; "))
             elif chosen := re.fullmatch(r"a watcher follows (\S+)", command or ""):
                 watcher = Watcher(chosen[1], folder)
             elif chosen := re.fullmatch(r"the watcher gets (\d+) events", command or ""):
@@ -220,12 +229,13 @@ def main():
     parser.add_argument("--archive")
     parser.add_argument("build")
     parser.add_argument("document")
+    parser.add_argument("part", nargs="?", default="main")
     options = parser.parse_args()
     if "CONURE_EXAMPLES" not in os.environ:
         return run_inside()
     folder = os.environ["CONURE_EXAMPLES"]
     with procedures.Site(folder, options.build, options.archive) as site:
-        return 1 if check(options.build, options.document, options.rewrite, folder, site) else 0
+        return 1 if check(options.build, options.document, options.rewrite, folder, site, options.part) else 0
 
 
 if __name__ == "__main__":

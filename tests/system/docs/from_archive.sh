@@ -4,8 +4,11 @@ set -eu
 cd "$(dirname "$0")/../../.."
 architecture=$(dpkg --print-architecture)
 [ "${1:-}" = --built ] || sh deploy/archive.sh "$architecture"
-# The excluded pages have tests of their own: incidents.py and kubernetes_undo.py.
-for page in $(grep -l '^admin\$ ' --exclude=incidents.md --exclude=undo-kubernetes.md deploy/docs/*.md); do
-    PYTHONPATH=tests python3 tests/system/docs/examples.py --archive build-archive/conuredb-*-"$architecture".tar.gz \
-        build-archive/"$architecture"/conuredb-*/bin "$page"
+# The excluded parts have tests of their own, or are followed by another part.
+for page in deploy/docs/*.md; do
+    for part in $(awk -v part=main '/^<!-- part: / { part = $3 } /^admin\$ / { print part }' "$page" | sort -u |
+        grep -vxE 'incidents|undo-kubernetes|move-back|move-offline'); do
+        PYTHONPATH=tests python3 tests/system/docs/examples.py --archive build-archive/conuredb-*-"$architecture".tar.gz \
+            build-archive/"$architecture"/conuredb-*/bin "$page" "$part"
+    done
 done

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Plays the incidents of deploy/docs/incidents.md on three nodes with mTLS, and runs the page's commands.
+"""Plays the incidents of deploy/docs/monitoring.md on three nodes with mTLS, and runs the page's commands.
 
 usage: incidents.py [--no-console] [--print] BUILD DOCUMENT
 
@@ -128,7 +128,7 @@ def play(options, stack):
     workload.start_ordinary()
     calm = first.v3("kv/range", key=b"\0")["header"]["revision"]
     unplayed = set(INCIDENTS) | set(VIEWS)
-    for prompt, command, lines in examples.split(options.document):
+    for prompt, command, lines in examples.split(options.document, "incidents"):
         if prompt:
             printed = run_until_expected(command.replace(AN_HOUR_AGO, f"--since {calm}"), "".join(lines), environment)
             print(f"{prompt} {command}\n{printed if options.print else ''}", end="", flush=True)

@@ -18,6 +18,8 @@ from pathlib import Path
 
 README_LINES_MAX = 90
 README, INDEX = Path("README.md"), Path("deploy/docs/README.md")
+RUNNERS = ("tests/system/docs/meson.build", "tests/system/docs/incidents.py", "tests/release/containers/undo_steps.py",
+           "tests/release/containers/kubeadm_steps.py")
 TERMS = ("quorum loss", "point-in-time recovery", "mTLS", "compare-and-swap", "memory sizing",
          "differences from etcd", "p99")
 
@@ -66,13 +68,22 @@ def first_pages():
     return [README, *(INDEX.with_name(name) for name in re.findall(r"^\d\. .*\((.*)\)", read(INDEX), re.M))]
 
 
+def parts_with_examples(page):
+    pieces = ["main", *re.split(r"^<!-- part: (\S+) -->$", read(page), flags=re.M)]
+    return {name for name, text in zip(pieces[::2], pieces[1::2]) if "```console" in text}
+
+
 def check_examples():
-    run = [page for page in files(".md") if f"'{page}'" in read("tests/system/docs/meson.build")
-           or any(f'"{page}"' in read(f"tests/release/containers/{name}_steps.py") for name in ("undo", "kubeadm"))]
-    run += [page.with_name(name) for page in run for name in re.findall(r"<!-- test: follow (\S+) -->", read(page))]
+    """A part must be named by a test, or by an event of its own page."""
+    tests = "".join(map(read, RUNNERS))
     for page in files(".md"):
-        if "```console" in read(page) and page not in run + first_pages():
-            yield f"{page}: tests/system/docs/meson.build does not run its examples"
+        for part in parts_with_examples(page):
+            names = [rf"follow {page.name} {part} -->", rf"[\"']{part}[\"']"]
+            if part == "main":
+                names = [rf"'{page.stem}': \['main'", rf"[/']{page.name}(?:'\]|\")"]
+            is_run = re.search("|".join(names), tests + read(page)) or (part == "main" and page in first_pages())
+            if not is_run or (page != README and page.parent != INDEX.parent):
+                yield f"{page}: tests/system/docs/meson.build does not run the examples of the part {part}"
 
 
 def check_programs():

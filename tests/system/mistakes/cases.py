@@ -38,9 +38,9 @@ PROCEDURES = {
     "replace": Procedure("clustering.md", ("Replace a node",), members=("spare", "node2", "node3")),
     "wipe": Procedure("clustering.md", ("Replace only the data",)),
     "restore": Procedure("backup-restore.md", ("Restore",), ("Snapshot backup",), is_new=True),
-    "moment": Procedure("point-in-time.md", ("Restore the cluster to a moment",), ("Enable the continuous backup",),
+    "moment": Procedure("backup-restore.md", ("Restore the cluster to a moment",), ("Enable the continuous backup",),
                         data=(("greeting", "hello"), ("shop/price", "10")), is_new=True),
-    "recover": Procedure("quorum-loss.md", ("Recover from one node",), is_new=True),
+    "recover": Procedure("backup-restore.md", ("Recover from one node",), is_new=True),
     "move": Procedure("move.md", ("Prepare", "Migrate while etcd runs"), ("The example cluster",), is_set_up=False),
 }
 
@@ -85,7 +85,7 @@ class Case:
 def read(page: str, sections: tuple[str, ...]) -> list[Action]:
     """A command for several nodes becomes an action for each."""
     actions, seen, section, step, is_varying = [], set(), "", "", False
-    for prompt, command, lines in examples.split(MANUAL / page):
+    for prompt, command, lines in examples.split(MANUAL / page, None):
         if not command:
             is_varying = lines[:1] == ["```console varying\n"]
             for line in lines:

@@ -19,7 +19,7 @@ from system.mistakes.oracle import Harm
 
 SKIPPED = 77
 # The mistakes that no program can detect: a pattern for the names of the cases, the harm, and the reason. The
-# manual lists them in bootstrap.md.
+# manual lists them in production.md.
 UNDETECTABLE = [
     ("(restore|recover): only partitioned", "two clusters accept writes",
      "Machines behind a partition are as silent as lost ones."),

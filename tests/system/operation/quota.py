@@ -157,7 +157,7 @@ class OneNode(unittest.TestCase):
         node.wait_until("an error", lambda: "event=quota_reached" in node.output())
         doctor = self.doctor()
         self.assertEqual(doctor.returncode, 1)
-        self.assertRegex(doctor.stdout, r"clients cannot store.*\n.*quota.md")
+        self.assertRegex(doctor.stdout, r"clients cannot store.*\n.*production.md")
         self.assertRegex(doctor.stdout, r'new keys are refused\n.*\n +Largest prefix: "app/jobs/"')
         self.assertEqual([node.figures()[f"conure_store_quota_{name}"] for name in ("bytes", "used_bytes")]
                          + [figures(fetch(f"{node.etcd_url}/metrics"))["etcd_server_quota_backend_bytes"],

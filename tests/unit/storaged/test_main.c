@@ -82,7 +82,7 @@ START_TEST(test_main_directory_instead_of_the_file_exits_permanently)
     ck_assert_int_eq(run_binary("--data-dir data", output, sizeof(output)), EXIT_CODE_PERMANENT);
     ASSERT_CONTAINS(output, "reason=\"store/conure.db is a directory, not a file; no other member "
                             "has a copy: restore a backup, or run conure-launch restore --salvage "
-                            "(deploy/docs/damage.md)\"");
+                            "(deploy/docs/troubleshooting.md#damaged-files)\"");
     leave_folder();
 }
 END_TEST
