@@ -83,7 +83,7 @@ void damage_fill_status(const struct damage *damage, struct store_status *status
     if (!damage->found.text[0])
         return;
     status->health = PROTO_STATUS_DAMAGED;
-    (void)snprintf(status->health_text, sizeof(status->health_text), "%.140s%s", damage->found.text,
+    (void)snprintf(status->health_text, sizeof(status->health_text), "%.120s%s", damage->found.text,
                    damage_can_be_repaired() ? " (deploy/docs/troubleshooting.md#damaged-files)"
                                             : "; " DAMAGE_REMEDY_ALONE);
 }
