@@ -23,6 +23,7 @@ ETCDCTL = (*harness.etcdctl(f"{STORE}:2379"), "--cacert=pki/kube/ca.pem", "--cer
            "--key=pki/kube/key.pem")
 KINDS = "deployments,services,secrets,configmaps,serviceaccounts,persistentvolumeclaims,widgets"
 DEFINITION = "widgets.example.com"
+NOT_ATOMIC = "not atomic: this takes"
 LABELS = {"app": "web"}
 POD = {"terminationGracePeriodSeconds": 1,
        "volumes": [{"name": "secret", "secret": {"secretName": "s0"}},
@@ -92,7 +93,7 @@ def pods_run():
 class Incident:
     def __init__(self, kind, name, key, stops_controllers=False):
         self.stops_controllers = stops_controllers
-        self.kinds = KINDS + (",replicasets,pods" if stops_controllers else "")  # the page says why
+        self.kinds = KINDS + (",replicasets,pods" if stops_controllers else "")  # see step 3 of the page
         self.objects = objects(self.kinds)
         self.neighbour = f"later-{time.time_ns()}"
         kubectl("--namespace=shop-2", "create", "serviceaccount", self.neighbour)
@@ -103,7 +104,7 @@ class Incident:
         kubectl("--namespace=shop-2", "delete", "serviceaccount", self.neighbour)
         kubectl("--namespace=shop-2", "create", "configmap", self.neighbour)
         revision = json.loads(call(*ETCDCTL, "get", "any", "--write-out=json"))["header"]["revision"]
-        call(*ETCDCTL, "compaction", "--physical", str(revision))
+        call(*ETCDCTL, "compaction", str(revision))  # as the API server does; --physical would erase the history
         self.moment = int(call("conure-repl", "log", key, "--glob", "--since", version).splitlines()[-1].split()[0]) - 1
         if stops_controllers:
             call(CLUSTER, "kill", "controllers")
@@ -138,33 +139,42 @@ def delete_large_namespace():
     return delete_namespace(stops_controllers=True)
 
 
-def delete_definition():
-    return Incident("crd", DEFINITION, f"/registry/apiextensions.k8s.io/customresourcedefinitions/{DEFINITION}",
-                    stops_controllers=True)
-
-
-INCIDENTS = {"the namespace is deleted": delete_namespace,
-             "a namespace with 3000 objects is deleted, and the controller manager stops": delete_large_namespace,
-             "the definition is deleted, and the controller manager stops": delete_definition}
-
-
 def type_command(command, expected):
+    """Returns what the command has printed."""
     began = time.monotonic()
     done = subprocess.run(["bash", "-c", command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     print(f"$ {command}\n{done.stdout[-4000:]}({time.monotonic() - began:.1f} s)", flush=True)
     equal((done.returncode, examples.matches_varying(expected, done.stdout)), (0, True))
+    return done.stdout
+
+
+def follow_page(delete):
+    """Returns what the last command, the revert, has printed."""
+    for prompt, command, lines in examples.split(PAGE, "undo-kubernetes"):
+        if command == "the namespace is deleted":
+            incident = delete()
+        elif prompt:
+            printed = type_command(re.sub(r"--at \d+", f"--at {incident.moment}", command), "".join(lines))
+        elif command:
+            equal(command, "the objects are back")
+            incident.check_undone()
+    return printed
+
+
+def undo_definition():
+    """The page describes these keys without a command."""
+    key = f"/registry/apiextensions.k8s.io/customresourcedefinitions/{DEFINITION}"
+    incident = Incident("crd", DEFINITION, key, stops_controllers=True)
+    type_command(f"conure-repl revert --deleted --at {incident.moment} {key} /registry/example.com/widgets/ "
+                 "/registry/configmaps/shop/ > plan.txt", f"...{NOT_ATOMIC}...")
+    incident.check_undone()
 
 
 def main():
     set_up()
-    incident = None
-    for prompt, command, lines in examples.split(PAGE, "undo-kubernetes"):
-        if prompt:
-            type_command(re.sub(r"--at \d+", f"--at {incident.moment}", command), "".join(lines))
-        elif command == "the objects are back":
-            incident.check_undone()
-        elif command:
-            incident = INCIDENTS[command]()
+    assert NOT_ATOMIC not in follow_page(delete_namespace)  # so the controllers may keep running
+    assert NOT_ATOMIC in follow_page(delete_large_namespace)
+    undo_definition()
 
 
 if __name__ == "__main__":
