@@ -1,6 +1,19 @@
 /* Parses a .env file. The format has no standard, so this follows the rules that Docker Compose
  * documents, which mostly agree with sh, python-dotenv and Node's dotenv. A value that would depend on
- * the environment or on a command is refused. deploy/docs/config-files.md#import-configuration-files lists the rules. */
+ * the environment or on a command is refused.
+ *
+ *   in the file     value                          programs that differ
+ *   A = x y # note  x y                            sh allows no such spaces.
+ *   A=x#y           x#y                            Node's dotenv takes #y for a comment.
+ *   A=C:\new        C:\new                         sh removes the backslash.
+ *   A='...'         literal, also several lines    python-dotenv replaces \\, \' and ${B}.
+ *                                                  Compose replaces \'.
+ *   A="..."         with \n \r \t \\ \" \$         sh replaces only the last three, and Node's
+ *                   replaced, also several lines   dotenv the first two. python-dotenv keeps \$.
+ *   A=${B}          B of an earlier line           Node's dotenv keeps ${B}.
+ *
+ * Outside of single quotes, a backslash at the end of a line is refused, because sh and systemd
+ * join the lines, whereas python-dotenv keeps the backslash. */
 #include "repl/commands/import/import_document.h"
 
 #include "repl/client/limits.h"

@@ -1,4 +1,6 @@
-/* Parses Java properties by the rules of java.util.Properties.load. */
+/* Parses Java properties by the rules of java.util.Properties.load, with two exceptions. A line #---
+ * or !--- begins another document, as in Spring Boot. A line such as [db] is refused, because it
+ * suggests TOML or INI. */
 #include "repl/commands/import/import_document.h"
 
 #define BLANKS " \t\f"
