@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures how long the failure of one node of three disturbs its clients. deploy/docs/performance.md has the method.
+"""Measures how long the failure of one node of three disturbs its clients. README.md has the method.
 
 It needs network namespaces, and the packages of: sh deploy/packages.sh etcd go
 """

@@ -110,7 +110,8 @@ def summary(run: Run) -> str:
     return (f"In [benchmarks with Kubernetes' requests]({PAGE}) on {about['machine'].split(' (')[0]}, ConureDB is "
             f"{speed} etcd {about['etcd']}, and needs {share:.0%} of its CPU time per request."
             f"{verdict.measured(run)}\n"
-            f"{verdict.estimated(run)}, according to an [estimate from CPU time]({PAGE}#large-machines){against}.")
+            f"{verdict.estimated(run)}, according to an "
+            f"[estimate from CPU time]({PAGE}#where-etcd-is-better){against}.")
 
 
 def versions(about: Row) -> str:
@@ -123,17 +124,18 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
     later = "".join(f"The setup `{setup}` has its own run: {versions(its)}"
                     for setup, its in about.get("later", {}).items())
     return {README: {"summary": summary(run)}, PAGE: {
-        "run": f"{versions(about)}{later}"
-               f"Each workload runs for {options['rounds']} rounds of at least {options['seconds']:g} s. The workloads "
-               f"for large machines run for {options['large_rounds']} rounds of {options['large_seconds']:g} s, and "
-               f"the reboot for {options['cold_rounds']} rounds.\n`{DATA}` records every round.",
+        "run": f"The run compares {versions(about)}{later}"
+               f"Each figure is the median of {options['rounds']} rounds of at least {options['seconds']:g} s.",
         "chart": f"![Throughput and CPU time relative to etcd]({pathlib.Path(CHART).name})",
         "medians": medians(run),
+        "reads": verdict.estimated_reads(run),
+    }, TABLES: {
+        "rounds": f"The workloads for large machines run for {options['large_rounds']} rounds of "
+                  f"{options['large_seconds']:g} s, and the reboot for {options['cold_rounds']} rounds.\n"
+                  f"`{DATA}` records every round.",
         "relist": relist_table(rows_of(run, "relist")),
         "estimate": large_tables.ratios(run),
-        "reads": verdict.estimated_reads(run),
         "files": files_table(rows_of(run, "files")),
-    }, TABLES: {
         **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
         **{setup: phase_table(run, setup) for setup in PHASES},
         "real": large_tables.throughput(run),

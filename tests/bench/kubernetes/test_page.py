@@ -226,7 +226,7 @@ class Writer(unittest.TestCase):
 
     def test_long_lists(self):
         self.assertIn("| list | 2.00 | 30.0 |\n| pod get | 2.00 / 2.00 | 30.0 / 30.0 |",
-                      page.render(self.made_up, self.root)[page.PAGE])
+                      page.render(self.made_up, self.root)[page.TABLES])
         slow = row("relist", "list", [])
         slow["stores"]["conure"]["p50_ms"] = [40] * 5
         self.assertEqual(verdict.measured({"rows": [slow]}), " **etcd is faster at long lists beside writes.**")

@@ -14,6 +14,7 @@ PLAIN_WORDS = {"one namespace": "lists of pods", "one namespace, 2 KB values": "
                "put with prev_kv": "single puts", "put 500 KB": "puts of 500 KB",
                "get, one client": "one client's gets", "put, one client": "one client's puts",
                "compare-and-swap, one client": "one client's compare-and-swap"}
+ESTIMATE = "../../tests/bench/RESULTS.md#the-estimate-for-eight-cores"  # as a link from the manual
 CONNECTIONS = {1: "one connection", 8: "eight connections"}
 Losses = dict[str, dict[method.Link, float]]  # the ratios below 1, by workload and link
 
@@ -94,9 +95,9 @@ def measured(run: Run) -> str:
 
 
 def estimated_reads(run: Run) -> str:
-    """A cell of the performance page."""
+    """A sentence of the performance page."""
     worst = [f"{number(min(ratios.values()))} for {PLAIN_WORDS.get(workload, workload)}" for workload, ratios
              in by_workload(large_tables.estimated_rows(run), estimate.ratio).items() if workload in method.READS]
     if not worst:
-        return "The [estimate](#large-machines) for eight cores shows none."
-    return f"In the worst case, the [estimated](#large-machines) ratio to etcd's throughput is {listed(worst)}."
+        return f"The [estimate]({ESTIMATE}) shows none of these reads to be slower in ConureDB."
+    return f"In the worst case, the [estimated]({ESTIMATE}) ratio to etcd's throughput is {listed(worst)}."
