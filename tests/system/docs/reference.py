@@ -5,7 +5,7 @@ usage: reference.py SOURCE_ROOT BUILD
 
 - The shell's --help fits a screen and names every command. Commands of conure-launch list their own flags first.
 - Every log event and metric in deploy/docs exists in the sources.
-- deploy/docs/limits.md lists exactly the labels of conure_limit_reached_total.
+- Each limit has a label in conure_limit_reached_total, and deploy/docs/limits.md shows the values of the main ones.
 """
 
 import glob
@@ -58,10 +58,15 @@ def check_names(root):
 def check_limits(root):
     labels = set(re.findall(r'\[OVERRUN_\w+\] =\s*{"(\w+)"', read(root, "httpd/http/overrun.c")))
     constants = set(re.findall(r"^    overrun_(\w+),", read(root, "httpd/http/overrun.h").lower(), re.M)) - {"none"}
-    section = read(root, "deploy/docs/limits.md").split("\n## Which limit was reached\n")[1].split("\n#")[0]
-    for place, names in ("overrun.h", constants), ("limits.md", re.findall(r"^\| `(\w+)` \|", section, re.M)):
-        for name in labels.symmetric_difference(names):
-            yield f"the limit {name} is in only one of overrun.c and {place}"
+    for name in labels ^ constants:
+        yield f"the limit {name} is in only one of overrun.c and overrun.h"
+    headers, page = read(root, "common/limits.h"), read(root, "deploy/docs/limits.md")
+    rows = {"KEY_BYTES_CAP": "key", "TXN_OPERATIONS_MAX": "transaction of the HTTP API", "TOKENS_MAX": "tokens",
+            "BUDGET_KEYS_MAX": "or of one lease", "LOCK_NAME_BYTES_MAX": "name of a lock of the HTTP API"}
+    for constant, row in rows.items():
+        value = int(re.search(rf"#define LIMIT_{constant} (\d+)u", headers)[1])
+        if f" {row} | {value:,} " not in page:
+            yield f"limits.md: the row '{row}' does not show LIMIT_{constant}, which is {value:,}"
 
 
 def main():
