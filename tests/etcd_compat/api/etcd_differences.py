@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Checks four rows of deploy/docs/etcd.md: revisions, watch responses, defrag and leader changes.
+"""Checks four documented differences from etcd: revisions, watch responses, defrag and leader changes.
 
 usage: etcd_differences.py BUILD|--etcd [CLASS[.TEST] ...]
 
---etcd checks what the manual says about etcd.
+--etcd checks what deploy/docs/etcd.md and tests/etcd_compat/README.md say about etcd.
 """
 import sys
 import unittest

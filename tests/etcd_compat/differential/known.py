@@ -1,5 +1,5 @@
 """The cases in which etcd contradicts its documentation, or two errors apply.
-deploy/docs/etcd.md summarises them.
+tests/etcd_compat/README.md summarises them.
 
 ConureDB always gets the original request. Where possible, etcd gets one that is equivalent by its documentation and
 avoids the bug, so the responses must still be equal.
