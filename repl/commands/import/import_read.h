@@ -1,5 +1,6 @@
 /* Reads the file of an import to its end, in the one format that the options, its content and its name allow.
- * It sends no request. */
+ * It sends no request. The first rule that applies decides: the header of a backup, --format, content that has
+ * exactly the form of an export or the header of CSV, and the file's name. A file with two readings is refused. */
 #pragma once
 
 #include "repl/client/session.h"
