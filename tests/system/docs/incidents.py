@@ -16,7 +16,6 @@ import tempfile
 import threading
 import time
 
-from system.console.browser import Browser
 from system.docs import examples
 from system.docs.workload import EDITED_KEY, Workload
 from support.lib.cluster import HOSTS, Cluster
@@ -123,7 +122,10 @@ def play(options, stack):
     environment = os.environ | {"PATH": f"{os.path.abspath(options.build)}:{os.environ['PATH']}", "CONURE_TOKEN": token,
                                 "CONURE_SERVER": first.url, "CONURE_CACERT": pki.ca, "CONURE_CLIENT_CERT": pki.cert,
                                 "CONURE_CLIENT_KEY": pki.key}
-    console = not options.no_console and Console(stack.enter_context(Browser()), cluster.nodes, token)
+    console = None
+    if not options.no_console:
+        from system.console.browser import Browser  # only this needs Selenium
+        console = Console(stack.enter_context(Browser()), cluster.nodes, token)
     workload = stack.enter_context(Workload(cluster))
     workload.start_ordinary()
     calm = first.v3("kv/range", key=b"\0")["header"]["revision"]
