@@ -80,7 +80,7 @@ static const char *section_of(const struct fetched *answer)
     for (size_t i = 0; i < sizeof(sections) / sizeof(*sections); i++)
         if (sections[i].status == answer->status)
             return sections[i].section;
-    return "monitoring.md#log-events";
+    return "monitoring.md#the-log";
 }
 
 /* ---- store and read ---- */

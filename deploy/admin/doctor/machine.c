@@ -230,13 +230,13 @@ void check_ports(struct doctor *doctor)
     unsigned count = doctor->is_running ? 0 : place_try_ports(doctor->config, ports);
     for (const struct place_port *port = ports; port < ports + count; port++) {
         if (port->code == -EADDRINUSE && is_used_by_node(doctor))
-            finding_problem("troubleshooting.md#port-in-use",
+            finding_problem("troubleshooting.md#daemon-down",
                             "another program uses %s (%s), probably a node with another data "
                             "directory. To check that node, use its --config or --data-dir" THEN
                             "To run both, give this node another port.",
                             port->key, port->text);
         else if (port->code == -EADDRINUSE)
-            finding_problem("troubleshooting.md#port-in-use",
+            finding_problem("troubleshooting.md#daemon-down",
                             "another program uses %s (%s). This shows which one: ss -ltnp 'sport = "
                             ":%u'" THEN "Stop that program, or give this node another port.",
                             port->key, port->text, port->address->port);

@@ -94,13 +94,13 @@ class Alone(unittest.TestCase):
         self.assertEqual((result.values, result.ranges), (VALUES, []))
         self.assertEqual(self.node.start().get("first"), "v")
 
-    def test_commands_of_the_page_lose_nothing_while_the_log_has_every_write(self):
+    def test_salvage_with_default_settings_loses_nothing_while_the_log_has_every_write(self):
         node = self.node
         node.stop()
         files.overwrite(files.store_of(node), 0, bytes(20 * files.PAGE))
         self.check_refusal("meta pages")
-        node.data, node.name = node.data.rename(node.folder / "data"), "node1"
-        run_from_page(node, "mv")
+        damaged, node.data, node.name = move_aside(node), node.folder / "data", "node1"
+        subprocess.run([f"{BUILD}/conure-launch", "restore", "--salvage", damaged.name], cwd=node.folder, check=True)
         self.assertEqual(values_in(node.start().shell("export")), VALUES)
 
     def test_page_costs_only_its_keys_and_a_backup_has_them(self):
@@ -239,7 +239,7 @@ class Alone(unittest.TestCase):
         self.check_refusal("troubleshooting.md")
         done = launch(node, "doctor")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, r"(?s)Raft log is not checked.*raft/ are damaged.*damage\.md")
+        self.assertRegex(done.stdout, r"(?s)Raft log is not checked.*raft/ are damaged.*#what-needs-an-operator")
         self.assertNotIn("does not run: start it", done.stdout)
         log.write_bytes(intact)
         node.start().stop()
@@ -280,7 +280,7 @@ class Alone(unittest.TestCase):
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
         self.assertEqual(re.findall(r"(?s) [abc]: x.*?md#(\S+)", launch(self.node, "doctor").stdout)[:3],
-                         ["slow-disk", "degraded-nodes", "log-events"])
+                         ["slow-disk", "degraded-nodes", "the-log"])
 
     def test_branch_costs_no_key(self):
         rebuild_from_backup(self.node)

@@ -48,7 +48,7 @@ def check_names(root):
     sources = "".join(read(path) for folder in ("common", "storaged", "raftd", "httpd", "deploy")
                       for path in glob.glob(os.path.join(root, folder, "**", "*.c"), recursive=True))
     text = "".join(read(path) for path in glob.glob(os.path.join(root, "deploy/docs/*.md")))
-    events = read(root, "deploy/docs/monitoring.md").split("\n## Log events\n")[1].split("\n## ")[0]
+    events = read(root, "deploy/docs/monitoring.md").split("\n## The log\n")[1].split("\n#")[0]
     rows = re.findall(r"^\| (`.*?) \|", events, re.M)
     for name in re.findall(r"`(\w+)`", " ".join(rows)) + re.findall(r'(?<!"token":")\bconure_\w+', text):
         if f'"{name}' not in sources:
