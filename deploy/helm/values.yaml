@@ -67,13 +67,19 @@ restore:
 maintenance: false
 
 # How long a terminating pod keeps running while the quorum needs it. The grace period is two minutes longer.
-# Node managers such as Karpenter reserve all of it before their deadline, and ignore the disruption budget from then on.
+# Keep it low with Karpenter, which deletes the pod a whole grace period before a machine's deadline, even against the
+# disruption budget, and also waits that long for the pod of a dead machine.
+# To end one pod's wait, run `kubectl exec POD -- sh -c 'kill 1'`. The cluster then has no quorum until a pod returns, but
+# loses no acknowledged write. Pods that are deleted together do not wait for each other.
 quorumWaitSeconds: 480
 
 # Only the pods of this release may reach the Raft port.
 networkPolicy:
   enabled: false
-  clients: []  # who may reach the other ports, as `from` of a NetworkPolicy; include Prometheus. Default: everybody.
+  # Who else may reach the HTTP and etcd ports, as `from` of a NetworkPolicy. Include Prometheus. Default: everybody.
+  #   - podSelector: {matchLabels: {app: shop}}
+  #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+  clients: []
 
 # For the Prometheus Operator.
 serviceMonitor:
@@ -96,7 +102,16 @@ podAnnotations: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
-extraInitContainers: []  # they run first, can mount the volume `data`, and should end on SIGTERM
+# These containers run first, and should exit on SIGTERM, or they delay a pod's end by the whole grace period.
+# For example, Kubernetes does not apply fsGroup to a hostPath volume, so this one gives the volume to the node's user.
+# It runs as root, which requires the baseline Pod Security level.
+#   extraInitContainers:
+#     - name: chown
+#       image: registry.example.com/conuredb:TAG
+#       command: [chown, "10001:10001", /data]
+#       securityContext: {runAsUser: 0, runAsNonRoot: false}
+#       volumeMounts: [{name: data, mountPath: /data}]
+extraInitContainers: []
 
 resources:
   requests: {cpu: 100m, memory: 256Mi}

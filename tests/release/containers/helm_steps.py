@@ -266,8 +266,8 @@ def from_one_pod():
         "storageClassName": "local", "capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"],
         "hostPath": {"path": str(pathlib.Path("of-root").resolve())},
         "claimRef": {"namespace": NAMESPACE, "name": "data-conure3-0"}}})
-    example, = re.findall(r"```yaml\n(extraInitContainers:.*?)```", (SOURCE / "deploy/docs/helm.md").read_text(),
-                          re.S)
+    comment, = re.findall(r"#   extraInitContainers:\n(?:#   .*\n)+", (SOURCE / "deploy/helm/values.yaml").read_text())
+    example = comment.replace("#   ", "")
     pathlib.Path("values.yaml").write_text(re.sub(r"image: \S+", "image: localhost/conuredb:test", example) + """
 extraEnv: [{name: COLOR, value: blue}]
 extraVolumes: [{name: scratch, emptyDir: {}}]
