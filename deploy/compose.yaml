@@ -1,5 +1,5 @@
 # Three nodes on one machine: docker compose -f deploy/compose.yaml up --wait
-# See docs/install.md#containers.
+# `down` keeps the data and the secrets, unless you add --volumes. See docs/install.md#containers.
 name: conuredb
 
 x-node: &node
