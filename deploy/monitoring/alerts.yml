@@ -183,7 +183,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the nodes of {{ $labels.job }} have different quotas, so a failover changes the limit'
-          runbook: deploy/docs/production.md#set-a-quota
+          runbook: deploy/docs/production.md#quota
 
       # A full disk has its own alerts, and another remedy.
       - alert: ConureHistoryDropped
