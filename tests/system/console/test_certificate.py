@@ -21,7 +21,7 @@ PAGE = pathlib.Path(__file__).resolve().parents[3] / "deploy/docs/security.md"
 
 
 def commands_of_the_manual() -> list[str]:
-    section = PAGE.read_text().split("\n## Browser certificates\n")[1].split("\n## ")[0]
+    section = PAGE.read_text().split("\n### Browser certificates\n")[1].split("\n#")[0]
     return re.findall(r"^\$ (.*)", section.replace("\\\n", ""), re.M)
 
 
