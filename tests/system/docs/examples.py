@@ -44,6 +44,7 @@ EXPECTED_LIMITS = {"limits.md": ["request_size"]}  # that the examples of a page
 PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
 EVENT = re.compile(r" *<!-- test: (.*) -->")
 PART = re.compile(r"<!-- part: (\S+) -->")
+CONTINUE = re.compile(r"continue with step (\d+) of (.*)")
 FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B)?"
 DURATION = r"\b(?:\d[\d.]*(?:ms|[smhd]))+\b"
 Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
@@ -177,8 +178,18 @@ def without_init(document, sections):
     return examples
 
 
-def check(build, document, rewrite, folder, site=None, part="main", sections=None):
-    examples = without_init(document, sections) if sections else split(document, part)
+def continuation(document, event):
+    """The examples to which the event "continue with step N of SECTION" refers. Any other event has none."""
+    if not (chosen := CONTINUE.fullmatch(event or "")):
+        return []
+    step = re.compile(rf"^\*\*{chosen[1]}\. ", re.MULTILINE)
+    examples = without_init(document, [chosen[2]])
+    first, = (index for index, example in enumerate(examples) if step.search("".join(example.lines)))
+    return examples[first:]
+
+
+def check(build, document, rewrite, folder, site=None, part="main", examples=None):
+    examples = examples or split(document, part)
     assert any(example.command for example in examples), f"{document} has no examples in the part {part}"
     if any(example.prompt == "$" for example in examples):
         start_node(build, folder, node_flags(document), EXPECTED_LIMITS.get(os.path.basename(document), []))
@@ -195,7 +206,9 @@ def check(build, document, rewrite, folder, site=None, part="main", sections=Non
                 failed += check(build, os.path.join(os.path.dirname(document), name), False, folder, site, *other_part)
             elif chosen := re.fullmatch(r"without init, follow (\S+): (.*)", command or ""):
                 page = os.path.join(os.path.dirname(document), chosen[1])
-                failed += check(build, page, False, folder, site, sections=chosen[2].split("; "))
+                failed += check(build, page, False, folder, site, examples=without_init(page, chosen[2].split("; ")))
+            elif steps := continuation(document, command):
+                failed += check(build, document, False, folder, site, examples=steps)
             elif chosen := re.fullmatch(r"a watcher follows (\S+)", command or ""):
                 watcher = Watcher(chosen[1], folder)
             elif chosen := re.fullmatch(r"the watcher gets (\d+) events", command or ""):

@@ -85,7 +85,9 @@ class Case:
 def read(page: str, sections: tuple[str, ...]) -> list[Action]:
     """A command for several nodes becomes an action for each."""
     actions, seen, section, step, is_varying = [], set(), "", "", False
-    for prompt, command, lines in examples.split(MANUAL / page, None):
+    whole_page = [each for example in examples.split(MANUAL / page, None)
+                  for each in examples.continuation(MANUAL / page, example.command) or [example]]
+    for prompt, command, lines in whole_page:
         if not command:
             is_varying = lines[:1] == ["```console varying\n"]
             for line in lines:
