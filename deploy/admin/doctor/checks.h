@@ -5,7 +5,7 @@
 #include "deploy/admin/base/findings.h"
 
 #define SKIPPED_RELEASE "upgrade.md#a-skipped-release"
-#define CRYPTO_POLICY "security.md#crypto-policies"
+#define CRYPTO_POLICY "security.md#peer-encryption"
 
 struct doctor {
     const struct config *config;
