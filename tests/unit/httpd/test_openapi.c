@@ -1,4 +1,4 @@
-/* Compares openapi.json with the table of routes in both directions. */
+/* Compares openapi.json with the table of routes and with the reason codes, in both directions. */
 #include "httpd/api/openapi.h"
 #include "httpd/routes.h"
 
@@ -191,5 +191,53 @@ START_TEST(test_openapi_references_exist_and_names_are_unique)
 }
 END_TEST
 
+/* Responses and logs show only the sentences of these reasons, so their codes are not documented. */
+static const char *const unseen_codes[] = {
+    "cluster_may_exist", "seed_in_other_cluster", "seeds_need_token", "unhealthy",
+    "address_taken",     "not_learner",           "learner_lags",     "peer_without_cluster",
+    "versions_differ",   "release_ruled_out",     "known_copy",
+};
+
+static const char *const all_codes[] = {
+#define REASON(name, advice, sentence) #name,
+#include "proto/contracts/reasons.def"
+#undef REASON
+};
+
+static unsigned meanings_of(const cJSON *choices, const char *code)
+{
+    const cJSON *each;
+    unsigned count = 0;
+    cJSON_ArrayForEach(each, choices)
+    {
+        const char *own = cJSON_GetStringValue(cJSON_GetObjectItem(each, "const"));
+        count += own && !strcmp(own, code) && cJSON_HasObjectItem(each, "description");
+    }
+    return count;
+}
+
+START_TEST(test_openapi_explains_the_codes_that_responses_show)
+{
+    constexpr size_t all_count = sizeof(all_codes) / sizeof(*all_codes);
+    constexpr size_t unseen_count = sizeof(unseen_codes) / sizeof(*unseen_codes);
+    read_document();
+    const cJSON *schemas =
+        cJSON_GetObjectItem(cJSON_GetObjectItem(document, "components"), "schemas");
+    const cJSON *choices = cJSON_GetObjectItem(cJSON_GetObjectItem(schemas, "ReasonCode"), "anyOf");
+    for (size_t i = 0; i < all_count; i++) {
+        unsigned count = meanings_of(choices, all_codes[i]);
+        for (size_t j = 0; j < unseen_count; j++)
+            count += !strcmp(unseen_codes[j], all_codes[i]);
+        ck_assert_msg(count == 1, "%s must be in either ReasonCode or unseen_codes, once",
+                      all_codes[i]);
+    }
+    /* One more choice admits the codes of later releases. */
+    ck_assert_msg((size_t)cJSON_GetArraySize(choices) + unseen_count == all_count + 1,
+                  "ReasonCode or unseen_codes has a code that reasons.def lacks");
+    cJSON_Delete(document);
+}
+END_TEST
+
 UNIT_MAIN("openapi", test_openapi_has_every_route, test_openapi_says_which_paths_need_a_token,
-          test_openapi_has_nothing_else, test_openapi_references_exist_and_names_are_unique)
+          test_openapi_has_nothing_else, test_openapi_references_exist_and_names_are_unique,
+          test_openapi_explains_the_codes_that_responses_show)
