@@ -295,11 +295,9 @@ db.request("DELETE", f"/leases/{db.ttl(first.key).lease}")
 until(lambda: db.get("shop/servers/web1") not in (None, first))
 print(asyncio.run(announce()))
 db.close()""",
-                       r"True\n1 7\n6\n60\n\[\['shop/orders/', 'shop/stock'\]\]\n"
-                       r"\[Entry\(key='shop/sold', .*\]\n\[Entry\(key='shop/visits', value='1'.*\]\n"
-                       r"\{'shop/leader': 'web1'\}\nthe client is closed\n"),
+                       r"True 9\n\{'shop/leader': 'web1'\}\nthe client is closed\n"),
             "typescript": ("ts", "import {readFileSync} from 'node:fs';\n", "await rotating.put('shop/a', '');",
-                           "true\n1 7\n6\n")}[LANGUAGE]
+                           "true 9\n")}[LANGUAGE]
         excerpts = "".join(re.findall(rf"```{fence}\n(.*?)```", MANUAL, re.S)[1:])
         token = self.node.shell("token", "create", "shop", "--all")
         pathlib.Path(FOLDER.name, "shop.token").write_text(f"{token}\n")
