@@ -13,10 +13,14 @@ _conure_repl()
 # --help is the first word, so that the command after it is only described.
 _conure_launch()
 {
-    local program=$1 word=$2 previous=$3 list=""
+    local program=$1 word=$2 previous=$3 list="" help
     case $word:$previous in
     *:--config | *:--*-file | *:--data-dir | *:--*cert | *:--*key | *:--*ca) ;;
-    -*) list=$("$program" --help "${COMP_WORDS[@]:1:$COMP_CWORD-1}" 2>/dev/null | grep -oE '^  (-[a-z], )?--[a-z0-9-]+' | grep -oE -e '--.*') ;;
+    -*)
+        help=$("$program" --help "${COMP_WORDS[@]:1:$COMP_CWORD-1}" 2>/dev/null)
+        list=$(grep -oE '^  --[a-z0-9-]+' <<< "$help")
+        # Without a command, the flags are the settings of the node.
+        [[ $help != *"[COMMAND]"* ]] || list+=" $("$program" help settings | sed -n 's/^  \([a-z_]\{1,\}\) .*/--\1/p' | tr _ -)" ;;
     *:start | *:stop | *:restart) list="storaged raftd httpd etcdd" ;;
     *:"${program##*/}" | *:"$program")
         list=$("$program" --help 2>/dev/null | sed -n 's/^  \([a-z][a-z-]*\).*/\1/p') ;;

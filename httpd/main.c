@@ -25,7 +25,11 @@ int main(int argc, char **argv)
     static const struct program program = {
         .name = "httpd",
         .config = {.name = "conure-httpd",
-                   .purpose = "Serves the HTTP API of a ConureDB node. Started by conure-launch."},
+                   .purpose = "Serves the HTTP API of a ConureDB node on http_addr. The socket "
+                              "run/admin.sock in the data directory serves the same API to root "
+                              "and to the node's user, without a token. conure-launch starts "
+                              "this daemon.",
+                   .shown_settings = "--data-dir"},
         .kind = SHARE_HTTPD,
         .protocol = "HTTP",
         .address_key = "http_addr",

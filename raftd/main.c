@@ -42,7 +42,9 @@ static const struct config_flag flags[] = {
 };
 static const struct config_program program = {
     .name = "conure-raftd",
-    .purpose = "Replicates the commands of a ConureDB node. Started by conure-launch.",
+    .purpose = "Keeps the Raft log of a ConureDB node, and replicates it to the other nodes. "
+               "conure-launch starts this daemon.",
+    .shown_settings = "--data-dir",
     .flags = flags,
 };
 

@@ -22,24 +22,16 @@ static int show_help(void)
     buffer_printf(
         &text,
         "usage: conure-repl [options] [command ...]\n"
-        "The shell of ConureDB. Without a command, it is interactive on a terminal; otherwise it "
-        "runs a script from standard input, with one command in each line. Lines that begin with "
-        "# are comments.\n\ncommands:\n");
+        "conure-repl is the shell of ConureDB. Without a command, it opens an interactive "
+        "prompt, where Tab completes commands, options and keys. If standard input is not a "
+        "terminal, it runs a script from there, with one command on each line. Lines that begin "
+        "with # are comments.\n\n"
+        "commands:\n");
     help_append_subjects(&text);
     buffer_printf(&text, "\ncommon options:\n");
-    help_append_options("--settings --server --data-dir --token-file --cacert --timeout --version",
-                        &text);
-    buffer_printf(
-        &text,
-        "\nmore help:\n"
-        "  help                 \twhat each command does\n"
-        "  help COMMAND         \tits operands and options, such as --json\n"
-        "  help options         \tall options, including those for mTLS\n"
-        "\nOperands on the command line are used unchanged unless -e is given.\n"
-        "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
-        "5 unavailable or outcome unknown, 6 changes found with --exit-code. A script returns the "
-        "code of its last command that "
-        "failed.\n");
+    help_append_options("--settings --server --data-dir --token-file --version", &text);
+    buffer_printf(&text, "\n");
+    help_append_topics(&text);
     bool is_written = display_write(help_wrap(&text));
     buffer_free(&text);
     return is_written ? EXIT_CODE_OK : EXIT_CODE_FAILURE;

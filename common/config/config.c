@@ -2,6 +2,7 @@
 
 #include "common/config/backup_dir.h"
 #include "common/config/environment.h"
+#include "common/config/usage.h"
 #include "common/config/value.h"
 #include "common/datadir.h"
 
@@ -19,95 +20,121 @@
 
 const struct config_key config_keys[] = {
     {"node_id", SCOPE_NODE, KIND_NAME, AT(node_id), "node1", 0, 0,
-     "permanent name of this node, unique in the cluster"},
-    {"data_dir", SCOPE_NODE, KIND_PATH, AT(data_dir), "./data", 0, 0,
-     "data directory of this node"},
+     "the node's permanent name, unique in the cluster", .subject = "node and addresses"},
+    {"data_dir", SCOPE_NODE, KIND_PATH, AT(data_dir), "./data", 0, 0, "the node's data directory"},
     {"raft_addr", SCOPE_RAFTD, KIND_ADDRESS, AT(raft_address), "127.0.0.1:7001", 0, 0,
-     "listen address for peers"},
+     "the listen address for peers; peers on other machines require cluster_key_file or "
+     "\"insecure\""},
     {"http_addr", SCOPE_NODE, KIND_ADDRESS, AT(http_address), ":8081", 0, 0,
-     "listen address of the HTTP API"},
-    {"http_processes", SCOPE_START, KIND_COUNT, AT(http_processes), NULL, 1, LIMIT_FRONTS_MAX,
-     "number of httpd processes (default: one per core, at most 4; one on two cores; fewer with "
-     "little memory)"},
+     "the listen address of the HTTP API"},
     {"etcd_addr", SCOPE_NODE, KIND_ADDRESS, AT(etcd_address), NULL, 0, 0,
-     "listen address of the etcd v3 API (default: none)"},
-    {"etcd_processes", SCOPE_START, KIND_COUNT, AT(etcd_processes), NULL, 1, LIMIT_FRONTS_MAX,
-     "number of etcdd processes, with the same default as http_processes"},
-    {"connections_max", SCOPE_FRONTS, KIND_COUNT, AT(connections_max), NULL, LIMIT_CONNECTIONS_MIN,
-     LIMIT_CONNECTIONS_CAP, "client connections of the node (default: by memory and open files)"},
-    {"etcd_progress_interval", SCOPE_FRONTS, KIND_DURATION, AT(etcd_progress_interval_ms), "1m",
-     100, 3600000, "notification interval for idle etcd watches with progress_notify"},
-    {"tls_cert", SCOPE_NODE, KIND_FILE, AT(tls_cert), NULL, 0, 0,
-     "server certificate chain, in PEM format; clients must then use TLS"},
-    {"tls_key", SCOPE_FRONTS, KIND_FILE, AT(tls_key), NULL, 0, 0,
-     "private key of tls_cert, in PEM format"},
-    {"tls_client_ca", SCOPE_FRONTS, KIND_FILE, AT(tls_client_ca), NULL, 0, 0,
-     "enable mTLS: clients need a certificate from one of these CAs"},
-    {"etcd_trust_client_ca", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_client_ca), "false", 0, 0,
-     "every certificate of tls_client_ca has all permissions on etcd_addr, until etcd's auth is "
-     "enabled"},
-    {"etcd_trust_local_users", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_local_users), "false", 0, 0,
-     "every user of this machine has all permissions on etcd_addr, until a token exists or etcd's "
-     "auth is enabled"},
-    {"etcd_client_cert_auth", SCOPE_FRONTS, KIND_BOOL, AT(etcd_client_cert_auth), "true", 0, 0,
-     "the common name of a client's certificate selects a user or token on etcd_addr"},
-    {"tls_ca", SCOPE_RAFTD, KIND_FILE, AT(tls_ca), NULL, 0, 0,
-     "CAs that verify the seeds (default: system CAs)"},
-    {"cluster_key_file", SCOPE_NODE, KIND_FILE, AT(cluster_key_file), NULL, 0, 0,
-     "pre-shared key for peer encryption and authentication; see conure-launch new-key"},
-    {"initial_token_file", SCOPE_NODE, KIND_FILE, AT(initial_token_file), NULL, 0, 0,
-     "token with all permissions for a cluster that has none; see conure-launch new-token"},
-    {"insecure", SCOPE_NODE, KIND_BOOL, AT(insecure), "false", 0, 0,
-     "allow peers without a cluster key, and clients while no token exists, from other machines "
-     "and users; also allow tokens without TLS; for trusted networks only"},
-    {"audit", SCOPE_FRONTS, KIND_AUDIT, AT(audits_writes), "changes", 0, 0,
-     "changes: log membership changes, token changes and denied requests; writes: also every "
-     "written key"},
-    {"bootstrap", SCOPE_RAFTD, KIND_BOOL, AT(bootstrap), "true", 0, 0,
-     "create a cluster if the node does not belong to one"},
-    {"bootstrap_quorum", SCOPE_RAFTD, KIND_QUORUM, AT(bootstrap_needs_all), "all", 0, 0,
-     "seeds that must confirm that they are empty before a cluster is created: all or majority"},
-    {"barrier_timeout", SCOPE_FRONTS, KIND_DURATION, AT(barrier_timeout_ms), "3s", 10, 600000,
-     "timeout of a linearizable read, which then fails with 503"},
+     "the listen address of the etcd v3 API, usually \":2379\""},
+    {"raft_advertise_addr", SCOPE_NODE, KIND_ADDRESS, AT(raft_advertise_address), NULL, 0, 0,
+     "the address at which peers connect to this node", .derived = "raft_addr"},
+    {"http_advertise_addr", SCOPE_NODE, KIND_ADDRESS, AT(http_advertise_address), NULL, 0, 0,
+     "the address to which other nodes redirect clients; if it has no host, the node uses the "
+     "host of raft_advertise_addr",
+     .derived = "http_addr"},
     {"seeds", SCOPE_FRONTS, KIND_URLS, AT(seeds), NULL, 0, 0,
-     "HTTP URLs for bootstrap and discovery, the same on all new nodes"},
+     "up to 16 HTTP URLs of nodes through which this node creates, joins or finds its cluster; "
+     "give all new nodes the same list",
+     .subject = "cluster"},
+    {"bootstrap", SCOPE_RAFTD, KIND_BOOL, AT(bootstrap), "true", 0, 0,
+     "whether an empty node may create a cluster, either without seeds or as the first seed; "
+     "with \"false\", it only joins one"},
+    {"bootstrap_quorum", SCOPE_RAFTD, KIND_QUORUM, AT(bootstrap_needs_all), "all", 0, 0,
+     "how many seeds must confirm that they are empty before the first one creates a cluster, "
+     "\"all\" or \"majority\"; with \"majority\", nodes that have lost their disks can create a "
+     "second cluster"},
     {"members_file", SCOPE_RAFTD, KIND_FILE, AT(members_file), NULL, 0, 0,
-     "node ids that should be members, one per line; the cluster follows its changes"},
+     "a file with the IDs of the nodes that should be members, one per line; the cluster follows "
+     "its changes"},
     {"remove_dead_after", SCOPE_RAFTD, KIND_DURATION, AT(remove_dead_after_ms), NULL, 1000,
      LIMIT_REMOVE_DEAD_MS_CAP,
-     "remove a voter that has been silent for this long, but only once a new node has replaced it; "
-     "off if not set"},
-    {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
-     "additional host names that clients use for this node"},
-    {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), NULL, 0, 0,
-     "how a follower handles requests for the leader: redirect (307), forward, or conflict (409); "
-     "if not set, it forwards all but GET /kv?key=K"},
-    {"raft_advertise_addr", SCOPE_NODE, KIND_ADDRESS, AT(raft_advertise_address), NULL, 0, 0,
-     "address advertised to peers (default: raft_addr)"},
-    {"http_advertise_addr", SCOPE_NODE, KIND_ADDRESS, AT(http_advertise_address), NULL, 0, 0,
-     "address in redirects (default: http_addr, with the host of raft_advertise_addr if it has "
-     "none)"},
+     "how long a voter must be silent before a new node takes its place; an outage alone never "
+     "shrinks the cluster"},
     {"election_timeout", SCOPE_RAFTD, KIND_DURATION, AT(election_timeout_ms), "1s", 50, 600000,
-     "time without a message from the leader before an election"},
+     "how long a follower waits for the leader before it starts an election; at least twice "
+     "heartbeat_interval"},
     {"heartbeat_interval", SCOPE_RAFTD, KIND_DURATION, AT(heartbeat_interval_ms), "100ms", 10,
-     60000, "interval between the leader's heartbeats"},
+     60000, "the interval between the leader's heartbeats"},
+    {"cluster_key_file", SCOPE_NODE, KIND_FILE, AT(cluster_key_file), NULL, 0, 0,
+     "the key with which peers authenticate and encrypt, from \"conure-launch new-key\"; only "
+     "its owner may access the file, or also its group if the owner is root",
+     .subject = "security"},
+    {"initial_token_file", SCOPE_NODE, KIND_FILE, AT(initial_token_file), NULL, 0, 0,
+     "a token from \"conure-launch new-token\", which gets all permissions whenever the cluster "
+     "has no token; protect it like cluster_key_file"},
+    {"tls_cert", SCOPE_NODE, KIND_FILE, AT(tls_cert), NULL, 0, 0,
+     "the server's certificate chain in PEM format; clients must then use TLS"},
+    {"tls_key", SCOPE_FRONTS, KIND_FILE, AT(tls_key), NULL, 0, 0,
+     "the private key of tls_cert in PEM format"},
+    {"tls_ca", SCOPE_RAFTD, KIND_FILE, AT(tls_ca), NULL, 0, 0,
+     "the CAs that verify the certificates of the seeds", .derived = "the system's CAs"},
+    {"tls_client_ca", SCOPE_FRONTS, KIND_FILE, AT(tls_client_ca), NULL, 0, 0,
+     "enables mTLS: clients need a certificate from one of these CAs"},
+    {"etcd_trust_client_ca", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_client_ca), "false", 0, 0,
+     "gives every certificate from tls_client_ca all permissions on the etcd port, until you "
+     "enable etcd's authentication; limited certificates are excepted"},
+    {"etcd_trust_local_users", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_local_users), "false", 0, 0,
+     "gives every user of this machine all permissions on the etcd port, until a token exists or "
+     "you enable etcd's authentication"},
+    {"etcd_client_cert_auth", SCOPE_FRONTS, KIND_BOOL, AT(etcd_client_cert_auth), "true", 0, 0,
+     "whether the common name of a client's certificate selects a user or token on the etcd "
+     "port; with \"false\", users need their password"},
+    {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
+     "up to 16 additional host names under which clients may address this node, such as that of "
+     "a load balancer"},
+    {"insecure", SCOPE_NODE, KIND_BOOL, AT(insecure), "false", 0, 0,
+     "admits peers without a cluster key, any client while no token exists, and tokens without "
+     "TLS; for trusted networks only"},
+    {"audit", SCOPE_FRONTS, KIND_AUDIT, AT(audits_writes), "changes", 0, 0,
+     "with \"changes\", the log records membership changes, token changes and denied requests; "
+     "\"writes\" adds every written key, and a slow reader of the log then slows down writes"},
     {"key_bytes_max", SCOPE_FRONTS, KIND_SIZE, AT(key_bytes_max), "1024", 1, LIMIT_KEY_BYTES_CAP,
-     "maximum key size"},
+     "the maximum size of a key", .subject = "requests"},
     {"value_bytes_max", SCOPE_FRONTS, KIND_SIZE, AT(value_bytes_max), NULL, 1,
-     LIMIT_VALUE_BYTES_CAP, "maximum value size (default: 1MiB, with etcd_addr 1536KiB)"},
+     LIMIT_VALUE_BYTES_CAP, "the maximum size of a value",
+     .derived = "1MiB, or 1536KiB with etcd_addr"},
     {"quota", SCOPE_STORAGED, KIND_SIZE, AT(quota_bytes), "0", 0, LIMIT_QUOTA_BYTES_CAP,
-     "size of all keys and values at which growth is refused; 0: unlimited"},
+     "the size of all current keys and values at which writes that add data are refused; 0 means "
+     "no quota"},
+    {"barrier_timeout", SCOPE_FRONTS, KIND_DURATION, AT(barrier_timeout_ms), "3s", 10, 600000,
+     "how long a linearizable read may wait before it fails with 503"},
+    {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), NULL, 0, 0,
+     "how a follower handles requests for the leader while no token exists: \"forward\", "
+     "\"redirect\" with 307, or \"conflict\" with 409; if not set, it forwards all except \"GET "
+     "/kv?key=K\""},
+    {"http_processes", SCOPE_START, KIND_COUNT, AT(http_processes), NULL, 1, LIMIT_FRONTS_MAX,
+     "the number of processes for the HTTP API; the default is one on two cores, and lower with "
+     "little memory",
+     .derived = "one per core, up to 4"},
+    {"etcd_processes", SCOPE_START, KIND_COUNT, AT(etcd_processes), NULL, 1, LIMIT_FRONTS_MAX,
+     "the number of processes for the etcd API", .derived = "like that of http_processes"},
+    {"connections_max", SCOPE_FRONTS, KIND_COUNT, AT(connections_max), NULL, LIMIT_CONNECTIONS_MIN,
+     LIMIT_CONNECTIONS_CAP, "the maximum number of client connections, on both ports together",
+     .derived = "set by memory and open files"},
+    {"etcd_progress_interval", SCOPE_FRONTS, KIND_DURATION, AT(etcd_progress_interval_ms), "1m",
+     100, 3600000, "how often an idle etcd watch with progress_notify gets a notification"},
     {"history", SCOPE_STORAGED, KIND_SIZE, AT(history_bytes_max), NULL, 0, LIMIT_HISTORY_BYTES_CAP,
-     "space for old revisions; 0 keeps none (default: 64MiB, with etcd_addr up to 2GiB "
-     "until compacted)"},
+     "the disk space for earlier revisions; 0 keeps none, and cannot be combined with etcd_addr",
+     .derived = "64MiB, or with etcd_addr up to 2GiB until compacted",
+     .subject = "history and backup"},
     {"history_max_age", SCOPE_STORAGED, KIND_DURATION, AT(history_age_ms_max), NULL, 1000,
-     LIMIT_HISTORY_MS_CAP, "how long replaced revisions are kept; unlimited if not set"},
+     LIMIT_HISTORY_MS_CAP,
+     "how long a replaced or deleted value is kept if it fits into \"history\"; it can stay "
+     "longer, because only writes trim the history"},
     {"backup_dir", SCOPE_NODE, KIND_FOLDER, AT(backup_dir), NULL, 0, 0,
-     "directory of the continuous backup for point-in-time recovery"},
+     "an existing directory outside data_dir for the continuous backup; several nodes can share "
+     "it"},
     {"backup_size", SCOPE_STORAGED, KIND_SIZE, AT(backup_bytes_max), "10GiB", 1 << 20,
-     LIMIT_BACKUP_BYTES_CAP, "space for the continuous backup; the oldest files are deleted first"},
+     LIMIT_BACKUP_BYTES_CAP,
+     "the space for this node's continuous backup; the oldest files are deleted first, but two "
+     "full copies always remain"},
     {"scrub_interval", SCOPE_RAFTD, KIND_DURATION, AT(scrub_interval_ms), "1d", 0,
-     LIMIT_SCRUB_INTERVAL_MS_CAP, "how often the node checks its files on the disk; 0: never"},
+     LIMIT_SCRUB_INTERVAL_MS_CAP,
+     "how often the node checks its files for damage; with 0, only \"conure-repl scrub\" starts "
+     "a check"},
     {NULL},
 };
 
@@ -163,52 +190,6 @@ struct flag_reader {
     } sets[64]; /* applied after the file, because --config may come after them */
     unsigned sets_count;
 };
-
-static void show_flag(int width, const char *name, const char *value, const char *help,
-                      const char *fallback)
-{
-    char left[64];
-    snprintf(left, sizeof(left), "--%s%s%s", name, value ? " " : "", value ? value : "");
-    printf("  %-*s %s%s%s%s\n", width, left, help, fallback ? " (default " : "",
-           fallback ? fallback : "", fallback ? ")" : "");
-}
-
-static const char *kind_word(enum config_kind kind)
-{
-    static const char *const words[] = {
-        [KIND_NAME] = "NAME",    [KIND_PATH] = "DIR",          [KIND_ADDRESS] = "ADDR",
-        [KIND_BOOL] = NULL,      [KIND_DURATION] = "DURATION", [KIND_SIZE] = "SIZE",
-        [KIND_FILE] = "FILE",    [KIND_MODE] = "MODE",         [KIND_AUDIT] = "WHAT",
-        [KIND_URLS] = "URL,URL", [KIND_HOSTS] = "NAME,NAME",   [KIND_FOLDER] = "DIR",
-        [KIND_COUNT] = "COUNT",  [KIND_QUORUM] = "WHO"};
-    return words[kind];
-}
-
-static void show_help(const struct config_program *program)
-{
-    int width = program->shown_settings && !program->flags ? 16 : 34; /* of the first column */
-    printf("usage: %s [flags]%s%s\n%s\n\nflags:\n", program->name, program->operands ? " " : "",
-           program->operands ? program->operands : "", program->purpose);
-    for (const struct config_flag *flag = program->flags; flag && flag->name; flag++)
-        show_flag(width, flag->name, flag->value, flag->help, NULL);
-    show_flag(width, "help", NULL, "show this help", NULL);
-    show_flag(width, "version", NULL, "show the version", NULL);
-    printf("\nsettings of the node:\n");
-    show_flag(width, "config", "FILE", "YAML file with the settings, with '_' instead of '-'",
-              NULL);
-    for (const struct config_key *key = config_keys; key->name; key++) {
-        char name[32];
-        key_name(key->name, '-', name);
-        if (program->shown_settings && !strstr(program->shown_settings, name))
-            continue;
-        if (key->kind == KIND_BOOL)
-            strcat(name, "[=BOOL]");
-        show_flag(width, name, kind_word(key->kind), key->help, key->fallback);
-    }
-    if (program->shown_settings)
-        printf("The other settings are accepted too; conure-launch --help lists them.\n");
-    printf("\nVariables such as CONURE_SEEDS override the file, and flags override both.\n");
-}
 
 static int fail_unknown_flag(const struct flag_reader *reader, const char *name)
 {
@@ -276,7 +257,7 @@ static int flag_take(struct flag_reader *reader, const char *argument)
     memcpy(name, argument, length);
     name[length] = '\0';
     if (!strcmp(name, "help") || !strcmp(name, "h")) {
-        show_help(reader->program);
+        (void)usage_print_program(reader->program);
         return CONFIG_SHOWN;
     }
     if (!strcmp(name, "version")) {

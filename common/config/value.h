@@ -2,6 +2,7 @@
  * programs that write configurations. */
 #pragma once
 
+#include "common/buffer.h"
 #include "common/config/config.h"
 
 enum config_kind {
@@ -29,6 +30,8 @@ struct config_key {
     const char *fallback;        /* the default as text; NULL: none, or derived from other keys */
     uint64_t min, max;           /* of a number; for durations in ms */
     const char *help;
+    const char *derived; /* for the help: the default that follows from other keys or the machine */
+    const char *subject; /* the heading in the help; NULL: that of the previous row */
 };
 
 /* The last entry has a NULL name. */
@@ -43,6 +46,8 @@ const char *const *config_key_names(char dash);
  * allowed. */
 int config_set(struct config *config, const struct config_key *key, const char *text,
                struct error *error);
+/* Appends the minimum and the maximum of a number, as in "50ms to 10m". */
+void config_append_range(const struct config_key *key, struct buffer *into);
 /* The two steps of reading a list. Errors: as config_set. */
 void config_list_clear(struct config *config, const struct config_key *key);
 int config_list_add(struct config *config, const struct config_key *key, const char *text,

@@ -17,20 +17,59 @@
 
 static const char *is_json;
 static const struct config_flag flags[] = {
-    {"json", NULL, "status: print the answer as JSON", &is_json},
+    {"json", NULL, "print the result as JSON", &is_json},
     {NULL},
 };
-const struct config_program client_program = {
-    .name = "conure-launch",
-    .purpose = "Sends a command to the launcher of a running node; conure-launch --help explains "
-               "each.\nDAEMON is " KINDS_NAMES ".\n"
-               "Settings that you give here only select the node. To change a setting, edit the\n"
-               "file with which the node was started, and use reload.",
-    .operands = "status [--json] | start DAEMON | stop DAEMON | restart DAEMON | reload",
+
+#define OF_A_RUNNING_NODE                                                                          \
+    .name = "conure-launch", .has_late_flags = true, .finds_node = true,                           \
+    .shown_settings = "--data-dir"
+
+const struct config_program client_status_program = {
+    OF_A_RUNNING_NODE,
+    .purpose =
+        "Shows the state, process ID, uptime, number of restarts and memory use of each daemon "
+        "of a running node.",
+    .operands = "status",
     .flags = flags,
-    .has_late_flags = true,
-    .finds_node = true,
-    .shown_settings = "--data-dir",
+};
+
+const struct config_program client_start_program = {
+    OF_A_RUNNING_NODE,
+    .purpose =
+        "Starts a daemon that was stopped or has failed. DAEMON is " KINDS_NAMES
+        ". After starting raftd "
+        "or storaged, the command waits until the node has caught up, or until something has "
+        "prevented that for 3 seconds.",
+    .operands = "start DAEMON",
+};
+
+const struct config_program client_stop_program = {
+    OF_A_RUNNING_NODE,
+    .purpose = "Stops one daemon, and leaves the others running. DAEMON is " KINDS_NAMES
+               ". To stop the whole "
+               "node, send SIGTERM to the launcher.",
+    .operands = "stop DAEMON",
+};
+
+const struct config_program client_restart_program = {
+    OF_A_RUNNING_NODE,
+    .purpose =
+        "Stops one daemon, starts it again, and then waits like \"start\". DAEMON is " KINDS_NAMES
+        ". "
+        "The node refuses no connection in the meantime, and requests wait for the daemon.",
+    .operands = "restart DAEMON",
+};
+
+const struct config_program client_reload_program = {
+    OF_A_RUNNING_NODE,
+    .purpose =
+        "Makes the node read its configuration file again, and restart the daemons whose "
+        "settings have changed. The flags of this command only select the node, and change no "
+        "setting.\n\n"
+        "If the file is invalid, a daemon cannot use the new settings, or a changed setting "
+        "needs a restart of the node, the command fails, and the node keeps its old settings.",
+    .operands = "reload",
 };
 
 static int client_connect(const char *data_dir, int *ret_fd, struct error *error)
@@ -123,8 +162,6 @@ static int client_send(const struct config *config, const char *line)
 {
     struct error error = {""};
     struct buffer reply = {0};
-    if (is_json && strcmp(line, "status") != 0)
-        return fail(EXIT_CODE_USAGE, "--json: only the command status has this flag");
     int exit_code = client_ask(config->data_dir, line, &reply, &error)
                         ? fail(EXIT_CODE_FAILURE, "%s", error.text)
                         : client_show(&reply);

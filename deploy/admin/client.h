@@ -3,7 +3,8 @@
 
 #include "common/config/config.h"
 
-extern const struct config_program client_program;
+extern const struct config_program client_status_program, client_start_program, client_stop_program,
+    client_restart_program, client_reload_program;
 
 /* Send the command to the launcher in config->data_dir and print the response. They return the exit
  * code: 0, EXIT_CODE_FAILURE if the command failed or no launcher is running, or EXIT_CODE_USAGE if

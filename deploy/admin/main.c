@@ -4,12 +4,12 @@
 #include "common/config/environment.h"
 #include "deploy/admin/client.h"
 #include "deploy/admin/doctor/doctor.h"
+#include "deploy/admin/help.h"
 #include "deploy/admin/init/init.h"
 #include "deploy/admin/migration/from_etcd/from_etcd.h"
 #include "deploy/admin/migration/move/standby.h"
 #include "deploy/admin/migration/to_etcd.h"
 #include "deploy/admin/new_key.h"
-#include "deploy/admin/node/kinds.h"
 #include "deploy/admin/ready.h"
 #include "deploy/admin/recover.h"
 #include "deploy/admin/refuse.h"
@@ -27,13 +27,25 @@ static struct config_program launch_program = {
     .name = "conure-launch",
     .operands = "[COMMAND]",
     .has_late_flags = true,
+    .shown_settings = "--data-dir",
 };
 
-static const struct config_program secret_program = {
+static const struct config_program new_key_program = {
     .name = "conure-launch",
-    .purpose = "Creates a key for cluster_key_file, or a token for initial_token_file. Writes it "
-               "to the new FILE,\nwhich only this user can access, or to standard output.",
-    .operands = "new-key [FILE] | new-token [FILE]",
+    .purpose =
+        "Creates a key for cluster_key_file. Writes it to the new FILE, which only this user can "
+        "access, or to standard output.",
+    .operands = "new-key [FILE]",
+    .has_late_flags = true,
+    .shown_settings = "",
+};
+
+static const struct config_program new_token_program = {
+    .name = "conure-launch",
+    .purpose =
+        "Creates a token for initial_token_file. Writes it to the new FILE, which only this user "
+        "can access, or to standard output.",
+    .operands = "new-token [FILE]",
     .has_late_flags = true,
     .shown_settings = "",
 };
@@ -57,39 +69,31 @@ static const struct command {
     const struct config_program *program; /* its flags and --help; NULL: it reads them itself */
     const char *help;
 } commands[] = {
-    {"init", "DIR NAME=HOST...", init_run, NULL,
-     "create the configuration, certificates and secrets of a cluster"},
-    {"status", "[--json]", client_run, &client_program,
-     "show the state, uptime, restarts and memory of each daemon"},
-    {"start", "DAEMON", client_run_for_daemon, &client_program,
+    {"init", "DIR NAME=HOST...", init_run, NULL, "create the files of a new cluster"},
+    {"status", "[--json]", client_run, &client_status_program, "show the state of each daemon"},
+    {"start", "DAEMON", client_run_for_daemon, &client_start_program,
      "start a daemon that was stopped or has failed"},
-    {"stop", "DAEMON", client_run_for_daemon, &client_program,
+    {"stop", "DAEMON", client_run_for_daemon, &client_stop_program,
      "stop one daemon, and leave the others running"},
-    {"restart", "DAEMON", client_run_for_daemon, &client_program,
+    {"restart", "DAEMON", client_run_for_daemon, &client_restart_program,
      "stop one daemon, and start it again"},
-    {"reload", "", client_run, &client_program,
-     "apply a changed configuration, by restarting the daemons that need it"},
-    {"ready", "[URL]", ready_run, &ready_program,
-     "exit with 0 if this node, or the one at URL, can serve clients"},
-    {"doctor", "", doctor_run, &doctor_program,
-     "check the machine, node and cluster, and name each problem's remedy"},
-    {"bootstrap", "", bootstrap_run, &bootstrap_program,
-     "create an empty cluster on a node that has bootstrap: false"},
+    {"reload", "", client_run, &client_reload_program, "apply a changed configuration file"},
+    {"ready", "[URL]", ready_run, &ready_program, "exit with 0 if the node can serve clients"},
+    {"doctor", "", doctor_run, &doctor_program, "find problems, and name their remedies"},
+    {"bootstrap", "", bootstrap_run, &bootstrap_program, "create an empty cluster on this node"},
     {"restore", "FILE|DIR", restore_run, &restore_program,
-     "create a new cluster from a backup, etcd (--follow) or damaged data (--salvage)"},
-    {"recover", "", recover_run, &recover_program,
-     "create a new cluster from this node's data, if most nodes are lost"},
-    {"from-etcd", "[FILE]", from_etcd_run, NULL,
-     "convert the settings of an etcd member to a configuration"},
-    {"standby", "", standby_run, &standby_program,
-     "keep a member's copy during a migration from etcd; see restore --standby"},
-    {"to-etcd", "FILE", to_etcd_run, &to_etcd_program,
-     "save the data as a snapshot for etcd, to migrate back to it"},
-    {"new-key", "[FILE]", new_key_run, &secret_program, "create a key for cluster_key_file"},
-    {"new-token", "[FILE]", new_token_run, &secret_program,
+     "restore a backup, --follow etcd, or --salvage data"},
+    {"recover", "", recover_run, &recover_program, "recover a cluster that has lost its quorum"},
+    {"from-etcd", "[FILE]", from_etcd_run, NULL, "convert the settings of an etcd member"},
+    {"standby", "", standby_run, &standby_program, "keep a member's copy for \"restore --follow\""},
+    {"to-etcd", "FILE", to_etcd_run, &to_etcd_program, "save the data as a snapshot for etcd"},
+    {"new-key", "[FILE]", new_key_run, &new_key_program, "create a key for cluster_key_file"},
+    {"new-token", "[FILE]", new_token_run, &new_token_program,
      "create a token for initial_token_file"},
     {"self-test", "", self_test_run, &self_test_program,
-     "show whether the sandboxes of the daemons work on this machine"},
+     "show whether the daemons' sandboxes work here"},
+    {"help", "[COMMAND|TOPIC]", help_run, NULL,
+     "explain a command; \"help help\" lists the topics"},
     {PLAN_RELOAD, NULL, reload_run, NULL},
     {PLAN_RESTART, NULL, reload_note_restart, NULL},
     {PLAN_CHECK, NULL, reload_check_files, NULL},
@@ -101,14 +105,15 @@ static const struct command {
 static const char *describe_commands(void)
 {
     static struct buffer text;
-    buffer_printf(&text, "Without a command, runs a ConureDB node: starts its daemons, and keeps "
-                         "them running.\n\ncommands:\n");
+    buffer_printf(&text,
+                  "Without a command, conure-launch runs a ConureDB node. A command acts on the "
+                  "node that --config or --data-dir selects. Without these flags, it uses the "
+                  "node in ./data, or else the installed one in /etc/conuredb/conuredb.yaml.\n\n"
+                  "commands:");
     for (size_t i = 0; i < COMMANDS; i++)
         if (commands[i].usage)
-            buffer_printf(&text, "  %-9s %-16s  %s\n", commands[i].name, commands[i].usage,
+            buffer_printf(&text, "\n  %-9s %-16s  \t%s", commands[i].name, commands[i].usage,
                           commands[i].help);
-    buffer_printf(&text, "DAEMON is " KINDS_NAMES ".\n\"conure-launch COMMAND --help\" shows the "
-                         "flags of a command.");
     buffer_append(&text, "", 1);
     return (const char *)text.bytes;
 }
@@ -127,18 +132,36 @@ static int find_word(int argc, char **argv)
     return at < argc ? at : argc;
 }
 
+static const struct command *find_command(const char *name)
+{
+    for (size_t i = 0; i < COMMANDS; i++)
+        if (!strcmp(name, commands[i].name))
+            return &commands[i];
+    return nullptr;
+}
+
+/* "help" means "--help", and "help COMMAND" means "COMMAND --help". */
+static void rewrite_help(int argc, char **argv)
+{
+    if (argc < 2 || argc > 3 || strcmp(argv[1], "help") != 0)
+        return;
+    const struct command *command = argc == 3 ? find_command(argv[2]) : nullptr;
+    if (command && command->usage)
+        argv[1] = argv[2];
+    if (argc == 2 || (command && command->usage))
+        argv[argc - 1] = "--help";
+}
+
 int main(int argc, char **argv)
 {
     static struct config config;
     const char *names[COMMANDS + 1] = {NULL};
-    const struct command *command = NULL;
+    rewrite_help(argc, argv);
     int word = find_word(argc, argv);
-    for (size_t i = 0, listed = 0; i < COMMANDS; i++) {
-        if (word < argc && !strcmp(argv[word], commands[i].name))
-            command = &commands[i];
+    const struct command *command = word < argc ? find_command(argv[word]) : nullptr;
+    for (size_t i = 0, listed = 0; i < COMMANDS; i++)
         if (commands[i].usage)
             names[listed++] = commands[i].name;
-    }
     launch_program.purpose = describe_commands();
 
     struct error error = {""};
@@ -146,7 +169,9 @@ int main(int argc, char **argv)
         config_exit(&launch_program, &error);
     if (!command) {
         const char *unknown = word < argc ? argv[word] : NULL;
-        (void)config_load_or_exit(&config, unknown ? &client_program : &launch_program, argc, argv);
+        if (unknown) /* "stat --json" has a wrong command, not a wrong flag */
+            launch_program.flags = client_status_program.flags;
+        (void)config_load_or_exit(&config, &launch_program, argc, argv);
         return unknown ? client_fail_unknown("command", unknown, names) : start_run(&config, argv);
     }
     child_hold_stop_signals(false);

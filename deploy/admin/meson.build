@@ -1,6 +1,7 @@
 admin_lib = static_library('admin',
   'client.c',
   'founder.c',
+  'help.c',
   'listener.c',
   'new_key.c',
   'ready.c',

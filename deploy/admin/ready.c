@@ -21,8 +21,11 @@ static const struct config_flag flags[] = {
 };
 const struct config_program ready_program = {
     .name = "conure-launch ready",
-    .purpose = "Exits with 0 if the node is ready, as /readyz reports it, and otherwise with 1.\n"
-               "With a URL, it asks that node instead, and trusts tls_ca.",
+    .purpose =
+        "Exits with 0 if the node can serve clients, as /readyz reports it. Otherwise, it prints "
+        "the reason and exits with 1. With a URL, it asks the node at that URL instead, and "
+        "verifies its certificate with tls_ca. To wait for the whole cluster, use \"conure-repl "
+        "wait\".",
     .operands = "[URL]",
     .flags = flags,
     .has_late_flags = true,

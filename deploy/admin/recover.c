@@ -39,8 +39,10 @@ static const struct config_flag flags[] = {
 };
 const struct config_program recover_program = {
     .name = "conure-launch recover",
-    .purpose = "Recovers from permanent quorum loss: creates a new cluster from the data of this "
-               "node, which\nmust be stopped. Shows that data first, and asks for confirmation.",
+    .purpose =
+        "Recovers from the permanent loss of the quorum, by creating a new cluster from the data "
+        "of this node. Stop the node first. The command shows which acknowledged writes may be "
+        "lost, and asks for confirmation.",
     .operands = "",
     .flags = flags,
     .has_late_flags = true,

@@ -28,8 +28,8 @@ static const char *moment, *is_list, *if_new, *is_forced, *is_salvage;
 static struct move_options move;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
-     "point-in-time recovery to a revision, or a time such as '2026-12-01 14:03:20' or 10m "
-     "(ten minutes ago), from the directory of a continuous backup (default: the latest state)",
+     "restore a continuous backup to a revision, a time such as '2026-12-01 14:03:20', or an age "
+     "such as 10m (default: the latest state)",
      &moment},
     {"list", NULL, "only list the recovery points of a continuous backup", &is_list},
     {"salvage", NULL,
@@ -37,28 +37,32 @@ static const struct config_flag flags[] = {
      "verified, and name the keys that are lost",
      &is_salvage},
     {"if-new", NULL,
-     "succeed without a change unless this node would otherwise create an empty cluster; for a "
-     "command that runs before every start of every node",
+     "restore only if this node would otherwise create an empty cluster, so that you can run the "
+     "command before every start of every node",
      &if_new},
     {"force", NULL,
      "create and serve the new cluster even if a seed belongs to another one, or the data is that "
      "of a member that has differed from a quorum",
      &is_forced},
     {"follow", "ENDPOINTS",
-     "instead of a file: copy the running etcd at these URLs, follow its changes, and take over "
-     "when you type move",
+     "migrate from the etcd with these client URLs; this machine must reach the client and peer "
+     "ports of all members",
      &move.endpoints},
     {"standby", "COMMAND",
-     "for --follow: runs conure-launch standby on the member {name} or {host}, as ssh does; each "
-     "standby keeps a copy, and runs --stop and --start for its member. Only an etcd of one member "
+     "for --follow: runs \"conure-launch standby\" on a member's machine, for example through "
+     "ssh; each standby keeps a copy, and runs --stop and --start there; an etcd of one member "
      "needs none",
      &move.standby},
-    {"stop", "COMMAND", "for --follow: stops the member {name} or {host} of etcd permanently",
+    {"stop", "COMMAND",
+     "for --follow: stops etcd within 30 seconds, and keeps it from starting again; use SIGKILL, "
+     "because after SIGTERM, etcd waits up to 7 seconds for its watches",
      &move.stop},
-    {"start", "COMMAND", "for --follow: starts the ConureDB node that replaces it", &move.start},
+    {"start", "COMMAND", "for --follow: starts the ConureDB node in the background", &move.start},
     {"dry-run", NULL, "for --follow: only list what would stop the migration", &move.is_dry_run},
     {"yes", NULL, "for --follow: take over as soon as the lag is small", &move.is_confirmed},
-    {"undo", NULL, "for --follow: let etcd accept writes again, unless ConureDB has served",
+    {"undo", NULL,
+     "for --follow: remove the copies of a failed migration, and let etcd accept writes again; "
+     "refuses if ConureDB may have served clients",
      &move.is_undo},
     {"cacert", "FILE", "for --follow: etcd's CA (default: ETCDCTL_CACERT)",
      &move.credentials.cacert},
@@ -73,27 +77,34 @@ static const struct config_flag flags[] = {
 const struct config_program restore_program = {
     .name = "conure-launch restore",
     .purpose =
-        "Creates a new cluster from a backup. This node becomes its only member, so start it "
-        "and then\nadd the others with empty data directories. FILE was written by "
-        "conure-repl backup or\netcdctl snapshot save, or is a conure.db or the output of "
-        "conure-storaged --dump. It may be\ncompressed, or a pipe; - is standard input. DIR is the "
-        "backup_dir of a node, or a folder in it.",
+        "Creates a new cluster from a backup, with this node as the only member. Afterwards, "
+        "start this node, and then the others with empty data directories. The node must have no "
+        "data. Without --config or --data-dir, the command writes to ./data, even if a node is "
+        "installed.\n\n"
+        "FILE is a snapshot of ConureDB or etcd, a conure.db, or the output of \"conure-storaged "
+        "--dump\". It may be compressed, a pipe, or a dash for standard input. DIR is the "
+        "backup_dir of a node, or a folder in it.\n\n"
+        "With --follow, the command instead copies a running etcd. When you type \"move\", it "
+        "blocks writes to etcd, verifies the copy, stops etcd, and starts the nodes. Until it "
+        "stops etcd, a failure or a signal leaves etcd serving. In each COMMAND, {host} and "
+        "{name} stand for the host and the name of an etcd member. Read move.md in the manual "
+        "first.",
     .operands = "FILE|DIR",
     .flags = flags,
     .has_late_flags = true,
-    .shown_settings = "--node-id --data-dir --raft-addr --seeds",
+    .shown_settings = "--data-dir",
 };
 
 const struct config_program bootstrap_program = {
     .name = "conure-launch bootstrap",
     .purpose =
-        "Creates an empty cluster for nodes that have bootstrap: false, such as those of an "
-        "autoscaling\ngroup. This node becomes its only member, and must be stopped. Refuses "
-        "if the node has data,\nor if its seeds lead to a cluster.",
+        "Creates an empty cluster for nodes that have \"bootstrap: false\", such as those of an "
+        "autoscaling group. This node becomes its only member, and must be stopped. The command "
+        "refuses if the node has data, or if its seeds lead to a cluster.",
     .operands = "",
     .has_late_flags = true,
     .finds_node = true,
-    .shown_settings = "--node-id --data-dir --raft-addr --seeds",
+    .shown_settings = "--data-dir",
 };
 
 struct restored {

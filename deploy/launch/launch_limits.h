@@ -66,7 +66,7 @@ _Static_assert(
 /* A connection that has not sent a command by then is closed. */
 #define LAUNCH_REQUEST_MS_MAX 5000u
 /* The copy of the configuration file, which must fit into an environment variable. The daemons read
- * a larger file themselves. */
+ * a larger file themselves, and a failed reload then cannot return to the old settings. */
 #define LAUNCH_CONFIG_BYTES_MAX (64u << 10)
 /* What reload has found. Longer texts are truncated. */
 #define LAUNCH_NOTE_BYTES 600u

@@ -14,8 +14,10 @@ int main(int argc, char **argv)
     static const struct program program = {
         .name = "etcdd",
         .config = {.name = "conure-etcdd",
-                   .purpose = "Serves the etcd v3 API of a ConureDB node. Started by "
-                              "conure-launch if etcd_addr is set."},
+                   .purpose = "Serves the etcd v3 API of a ConureDB node on etcd_addr, over gRPC "
+                              "and the JSON gateway. conure-launch starts this daemon if "
+                              "etcd_addr is set.",
+                   .shown_settings = "--data-dir"},
         .kind = SHARE_ETCDD,
         .protocol = "etcd",
         .address_key = "etcd_addr",

@@ -6,6 +6,7 @@
 #include "repl/client/request.h"
 #include "repl/commands/functions.h"
 #include "repl/commands/help.h"
+#include "repl/commands/help_texts.h"
 #include "repl/commands/misuse.h"
 
 #include <stdio.h>
@@ -23,43 +24,33 @@ static int command_exit(const struct invocation *invocation)
 #define PLANS "--dry-run --exit-code --diff --no-diff --keys "
 
 static const struct command table[] = {
-    {"put", "KEY VALUE | KEY -x", "store a value (-x reads it from standard input)",
+    {"put", "KEY VALUE | KEY -x", "store a value",
      "-x --ttl --lease --if-absent --if-exists --if-revision --json", 1, 2, command_put, true, true,
      .subject = "keys"},
-    {"get", "KEY", "print the value of a key; with --prefix, list keys as \"scan\" does",
-     "--at --stale --prefix " FORMATS, 1, 1, command_get, true},
-    {"delete", "KEY [--prefix]",
-     "delete a key if it exists; with --prefix, delete all keys that begin with KEY",
+    {"get", "KEY", "print the value of a key", "--at --stale --prefix " FORMATS, 1, 1, command_get,
+     true},
+    {"delete", "KEY [--prefix]", "delete a key, or all keys with a prefix",
      "--prefix --if-exists --if-revision --dry-run --yes --json", 1, 1, command_delete, true, true},
-    {"increment", "KEY [AMOUNT]",
-     "add AMOUNT (default 1) to the integer in a key, and print the result", "--ttl --json", 1, 2,
+    {"increment", "KEY [AMOUNT]", "add to the integer in a key, and print it", "--ttl --json", 1, 2,
      command_increment, true, true},
-    {"ttl", "KEY", "print the seconds until a key expires, or \"never\"", "--json", 1, 1,
-     command_ttl, true},
-    {"renew", "KEY", "restart the TTL of a key without writing the key", "--json", 1, 1,
-     command_renew, true, true},
-    {"copy", "FROM TO",
-     "copy a key, including its TTL or lease; with --prefix, copy all keys that begin with FROM",
+    {"ttl", "KEY", "print the seconds until a key expires", "--json", 1, 1, command_ttl, true},
+    {"renew", "KEY", "restart the TTL of a key without writing it", "--json", 1, 1, command_renew,
+     true, true},
+    {"copy", "FROM TO", "copy a key, or all keys with a prefix",
      "--prefix --overwrite " PLANS "--json", 2, 2, command_copy, true, true},
-    {"move", "FROM TO", "rename a key; with --prefix, rename all keys that begin with FROM",
+    {"move", "FROM TO", "rename a key, or all keys with a prefix",
      "--prefix --overwrite " PLANS "--json", 2, 2, command_move, true, true},
     {"scan", "[PREFIX]", "list the keys that begin with PREFIX",
      "--at --stale --limit --keys --delimiter --search --prefix " FORMATS, 0, 1, command_scan,
      true},
-    {"watch", "[PREFIX]",
-     "show each change to the keys that begin with PREFIX, until you press Ctrl-C",
+    {"watch", "[PREFIX]", "show each change to the keys with a prefix",
      "--at --authors --prefix " FORMATS, 0, 1, command_watch, true},
-    {"du", "[PREFIX]",
-     "show which folders use the most space; with --since, show which have grown the most",
+    {"du", "[PREFIX]", "show which folders use the most space",
      "--at --since --depth --limit --delimiter --stale --prefix --json", 0, 1, command_du, true},
-    {"export", "[PREFIX]",
-     "print a consistent view of the keys and values, as JSON lines for \"import\"",
+    {"export", "[PREFIX]", "print keys and values as JSON lines",
      "--at --stale --keys --search --prefix --json", 0, 1, command_export, true,
      .subject = "files"},
-    {"import", "[FILE]",
-     "store keys from a JSON, YAML, .env, properties or CSV file, from a backup, or from an export "
-     "of "
-     "ConureDB, etcd or Consul",
+    {"import", "[FILE]", "store the keys of a file, export or backup",
      "--format --encoding --document --only --prefix --delete --if-absent --assume-ttl " PLANS
      "--yes --csv --json",
      0, 1, command_import, false, true},
@@ -71,72 +62,49 @@ static const struct command table[] = {
     {"env", "PREFIX -- COMMAND ...", "run a program with keys as environment variables",
      "--watch --allow --exclude --allow-empty --require-keys", 2, REPL_WORDS_MAX, command_env,
      true},
-    {"log", "KEY",
-     "list the versions of a key and their authors; with --prefix, list the changes to many keys",
+    {"log", "KEY", "list the changes to a key, and their authors",
      "--stale --limit --authors --prefix --glob --deleted --author --since " FORMATS, 0, 1,
      command_log, true, .subject = "history"},
-    {"diff", "KEY [OLD [NEW]]",
-     "compare two revisions of a key; by default, show the key's last change", "--at --json", 1, 3,
-     command_diff, true},
-    {"revert", "KEY [REVISION]",
-     "restore an earlier value of a key; with --prefix, restore all keys under a prefix; with "
-     "--glob, --deleted or --author, restore the keys that match one or more patterns",
+    {"diff", "KEY [OLD [NEW]]", "compare two revisions of a key", "--at --json", 1, 3, command_diff,
+     true},
+    {"revert", "KEY [REVISION]", "restore the earlier state of one or many keys",
      "--at --prefix --glob --deleted --author --revisions --assume-ttl " PLANS "--yes " FORMATS, 1,
      REPL_WORDS_MAX, command_revert, true, true},
-    {"erase-history", "REVISION",
-     "erase all values that were replaced or deleted up to REVISION, or up to \"now\", on all "
-     "members",
-     "--yes --json", 1, 1, command_erase_history, false, true},
-    {"lease", "ACTION [TTL|ID]",
-     "manage leases, which make keys expire together; the actions are \"create TTL\", "
-     "\"list\", \"renew ID\", \"show ID\" and \"delete ID\"",
-     "--limit --json", 1, 2, command_lease, false, true, "create list renew show delete",
+    {"erase-history", "REVISION", "erase old values from the history", "--yes --json", 1, 1,
+     command_erase_history, false, true},
+    {"lease", "ACTION [TTL|ID]", "manage leases, which make keys expire together", "--limit --json",
+     1, 2, command_lease, false, true, "create list renew show delete",
      .subject = "leases and locks"},
     {"lock", "NAME -- COMMAND ...", "run a program while holding a lock",
      "--ttl --wait --hold --conflict-exit-code --client", 2, REPL_WORDS_MAX, command_lock, false,
      true},
-    {"locks", "[PREFIX]",
-     "list the locks whose names begin with PREFIX, with their owners and waiting clients",
-     "--limit --prefix --json", 0, 1, command_locks, false},
-    {"elect", "NAME -- COMMAND ...",
-     "elect a leader among several machines, and run a program only on that machine",
+    {"locks", "[PREFIX]", "list locks, their owners and waiting clients", "--limit --prefix --json",
+     0, 1, command_locks, false},
+    {"elect", "NAME -- COMMAND ...", "run a program on only one of several machines",
      "--ttl --client", 2, REPL_WORDS_MAX, command_elect, false, true},
-    {"token", "ACTION [ID]",
-     "manage access tokens; the actions are \"create ID\", \"change ID\", \"list\" and \"delete "
-     "ID\"",
+    {"token", "ACTION [ID]", "manage access tokens",
      "--read --write --cluster --tokens --all --ttl --yes --json", 1, 2, command_token, false, true,
      "create change list delete", .subject = "administration"},
-    {"backup", "FILE", "save a snapshot of the cluster to FILE, or to standard output if FILE is -",
-     "--stale --json", 1, 1, command_backup, false},
-    {"scrub", "",
-     "make each node in --server check its data on disk for damage, and wait for the results",
-     "--json", 0, 0, command_scrub, false},
+    {"backup", "FILE", "save a snapshot of the cluster", "--stale --json", 1, 1, command_backup,
+     false},
+    {"scrub", "", "check the nodes' data on disk for damage", "--json", 0, 0, command_scrub, false},
     {"status", "", "show the status of a node", "--json", 0, 0, command_status, false,
      .subject = "cluster"},
-    {"members", "", "list the members, and how far each lags behind the leader", "--json", 0, 0,
-     command_members, false},
-    {"wait", "[N]",
-     "wait until all members are connected, caught up and ready; with N, also wait until "
-     "there are exactly N voters",
-     "--json", 0, 1, command_wait, false},
-    {"top", "", "show the load and the state of all nodes, until you press q or Ctrl-C", "", 0, 0,
-     command_top, false},
-    {"join", "ID ADDR", "add a node to the cluster; ID is its node_id, and ADDR its Raft address",
-     "--json", 2, 2, command_change, false, true},
+    {"members", "", "list the members and their replication lag", "--json", 0, 0, command_members,
+     false},
+    {"wait", "[N]", "wait until the cluster is healthy", "--json", 0, 1, command_wait, false},
+    {"top", "", "show the load and the state of all nodes", "", 0, 0, command_top, false},
+    {"join", "ID ADDR", "add a node to the cluster", "--json", 2, 2, command_change, false, true},
     {"remove", "ID", "remove a node from the cluster", "--json", 1, 1, command_change, false, true},
     {"transfer", "[ID]", "transfer leadership to another node", "--json", 0, 1, command_change,
      false, true},
-    {"reset-clock", "",
-     "make the timestamps of new changes follow the nodes' clocks again, after you have "
-     "corrected a clock that was ahead",
-     "--json", 0, 0, command_change, false, true},
-    {"finish-upgrade", "",
-     "enable all features of this release after an upgrade; you cannot downgrade afterwards",
-     "--yes --json", 0, 0, command_change, false, true},
-    {"help", "[COMMAND]",
-     "list the commands, or the options of one command; \"help options\" lists all options, "
-     "and \"help variables\" lists the environment variables",
-     "", 0, 1, command_help, false, .actions = "commands options variables", .subject = "shell"},
+    {"reset-clock", "", "make timestamps follow the nodes' clocks again", "--json", 0, 0,
+     command_change, false, true},
+    {"finish-upgrade", "", "enable all features of this release", "--yes --json", 0, 0,
+     command_change, false, true},
+    {"help", "[COMMAND|TOPIC]", "explain a command or a topic", "", 0, 1, command_help, false,
+     .actions = "commands options variables settings scripts exit-codes quoting plans",
+     .subject = "shell"},
     {"exit", "", "leave the shell", "", 0, 0, command_exit, false},
 };
 
@@ -237,13 +205,9 @@ static void command_append_help(struct buffer *into)
             buffer_printf(into, "%s:\n", table[i].subject);
         help_append_usage(&table[i], into);
     }
-    buffer_printf(
-        into,
-        "\nKeys and values may be quoted. Within '...', all text is taken literally. Within "
-        "\"...\" and outside of quotes, you can use the escapes \\xNN \\n \\r \\t \\\\ \\\" \\' "
-        "and a backslash before a space. JSON objects and arrays need no quotes.\nOptions "
-        "may follow a command; \"help COMMAND\" "
-        "lists them.\nAliases:");
+    buffer_printf(into, "\n");
+    help_append_topics(into);
+    buffer_printf(into, "\nAliases:");
     for (size_t i = 0; i < ALIASES_COUNT; i++)
         if (aliases[i].command)
             buffer_printf(into, "%s %s (%s)", i ? "," : "", aliases[i].name, aliases[i].command);
@@ -259,9 +223,11 @@ static int command_help(const struct invocation *invocation)
     else if (invocation->words_count == 1 || word_is(topic, "commands"))
         command_append_help(&text);
     else if (word_is(topic, "options"))
-        help_append_options(NULL, &text);
+        help_append_all_options(&text);
     else if (word_is(topic, "variables"))
         help_append_variables(&text);
+    else if (help_texts_of_topic(topic))
+        buffer_printf(&text, "%s\n", help_texts_of_topic(topic));
     else if (command_find(topic))
         help_append_command(command_find(topic), &text);
     else

@@ -1,12 +1,12 @@
 #include "repl/commands/help.h"
 
+#include "common/config/usage.h"
+#include "repl/commands/help_texts.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #define TEXT_COLUMN 23
-#define PIPE_COLUMNS 100u
-#define NARROW_COLUMNS 60u /* with fewer, a description begins below its name */
-#define NARROW_INDENT 6u
 
 /* What an option means for these commands, where the text in the table of options is too general. */
 static const struct meaning {
@@ -21,6 +21,9 @@ static const struct meaning {
     {"--limit", "log", "list only the newest N changes"},
     {"--delimiter", "du", "the separator that ends a folder's name (default: a slash or a colon)"},
     {"--authors", "log", "show who made each change (the default on a terminal)"},
+    {"--stale", "backup", "if no server has a quorum, save the data of the most up-to-date one"},
+    {"--ttl", "token", "let a new token expire after this time (default: never)"},
+    {"--prefix", "get", "list the keys that begin with KEY, as \"scan\" does"},
     {"--ttl", "put",
      "delete the key after this time, unless it is written again or renewed (default: never)"},
     {"--ttl", "increment",
@@ -46,10 +49,19 @@ static const struct meaning {
     {"--keys", "copy move import push revert", "list every changed key, even if the plan is long"},
     {"--delete", "import", "also delete the keys under --prefix or --only that the file lacks"},
     {"--delete", "push", "also delete the keys under PREFIX for which DIR contains no file"},
-    {"--delete", "pull", "also delete the files in DIR for which no key exists"},
+    {"--delete", "pull",
+     "also delete all other files in DIR, except links and folders such as .git"},
     {"--exclude", "env", "leave out the keys whose path below PREFIX matches a pattern"},
     {"--watch", "env", "restart the program when its variables change"},
 };
+
+static const char option_values[] =
+    "Options may precede or follow a command. A DURATION is a number with the unit ms, s, m, h "
+    "or d, and a number alone means seconds. A MOMENT is a revision, a time, or an age: \"--at "
+    "10m\" means ten minutes ago. A time is in this machine's time zone, unless it ends with Z "
+    "or an offset such as +01:00.\n\n"
+    "A URL without a scheme, such as 10.0.0.1:8081, means HTTPS if it belongs to another machine "
+    "and the shell has a token, --cacert or --cert. Otherwise, it means HTTP.";
 
 static const struct variable {
     const char *name, *help;
@@ -61,50 +73,21 @@ static const struct variable {
     {"CONURE_CACERT", "the default for --cacert"},
     {"CONURE_CLIENT_CERT", "the default for --cert"},
     {"CONURE_CLIENT_KEY", "the default for --key"},
-    {"XDG_CONFIG_HOME",
-     "the directory that contains the settings file conure/shell.yaml (default ~/.config)"},
-    {"XDG_STATE_HOME",
-     "the directory whose subfolder conure/ stores the commands that you have typed (default "
-     "~/.local/state)"},
-    {"TMPDIR", "the directory in which the keys of a large import, push, copy, move or revert are "
-               "sorted (default /tmp)"},
+    {"XDG_CONFIG_HOME", "the directory of \"conure/shell.yaml\" (default ~/.config)"},
+    {"XDG_STATE_HOME", "the directory for the history of the prompt (default ~/.local/state)"},
+    {"TMPDIR", "the directory in which a large plan is sorted (default /tmp)"},
     {"NO_COLOR", "if set to any text, errors are not shown in red"},
-    {"CONURE_FENCE", "the fencing token, which lock and elect pass to the program that they run"},
-    {"CONURE_NEW", "the folder with the new files, which pull passes to the --check command"},
+    {"CONURE_FENCE", "set by \"lock\" and \"elect\" for their program: a fencing token, which "
+                     "increases with each owner"},
+    {"CONURE_NEW", "set by \"pull\" for its --check command: the folder with the new files"},
 };
-
-/* Appends the line that begins at `text`, and returns the next one. */
-static const char *wrap_line(const char *text, size_t width, struct buffer *into)
-{
-    size_t column = 0, indent = strspn(text, " ");
-    while (*text && *text != '\n') {
-        size_t gap = strspn(text, " ");
-        bool has_tab = text[gap] == '\t', is_below = has_tab && width < NARROW_COLUMNS;
-        text += gap + has_tab;
-        size_t length = strcspn(text, " \t\n");
-        if (has_tab)
-            indent = is_below ? NARROW_INDENT : column + gap;
-        if (is_below || (column && column + gap + length > width)) {
-            buffer_printf(into, "\n");
-            column = 0;
-            gap = indent;
-        }
-        gap = gap + length > width ? 0 : gap;
-        buffer_printf(into, "%*s%.*s", (int)gap, "", (int)length, text);
-        column += gap + length;
-        text += length;
-    }
-    buffer_printf(into, "\n");
-    return text + (*text == '\n');
-}
 
 struct buffer *help_wrap(struct buffer *text)
 {
     struct buffer wrapped = {0};
-    size_t width = display_of_process().out_is_terminal ? display_size().columns : PIPE_COLUMNS;
+    size_t width = display_of_process().out_is_terminal ? display_size().columns : USAGE_COLUMNS;
     buffer_append(text, "", 1);
-    for (const char *line = (const char *)text->bytes; *line;)
-        line = wrap_line(line, width, &wrapped);
+    usage_wrap((const char *)text->bytes, width, &wrapped);
     buffer_free(text);
     *text = wrapped;
     return text;
@@ -144,6 +127,8 @@ static const char *describe(const struct option_row *option, const struct comman
 void help_append_command(const struct command *command, struct buffer *into)
 {
     help_append_usage(command, into);
+    if (help_texts_of_command(command->name))
+        buffer_printf(into, "\n%s\n", help_texts_of_command(command->name));
     if (command->options[0])
         buffer_printf(into, "\noptions:\n");
     for (unsigned i = 0; options_row(i); i++)
@@ -178,21 +163,39 @@ void help_append_overview(struct buffer *into)
             help_append_usage(command_row(i), into);
     buffer_printf(into, "\nall commands:\n");
     help_append_subjects(into);
-    buffer_printf(into,
-                  "\nmore help:\n"
-                  "  help COMMAND         \tits operands and options\n"
-                  "  help commands        \twhat each command does, and how to quote\n"
-                  "  help options         \tall options; for the environment: help variables\n");
+    buffer_printf(into, "\n");
+    help_append_topics(into);
+}
+
+void help_append_topics(struct buffer *into)
+{
+    buffer_printf(into, "more help:\n"
+                        "  help COMMAND         \twhat a command does, and its options\n"
+                        "  help commands        \tone line for each command\n"
+                        "  help TOPIC           \toptions, variables, settings, scripts, "
+                        "exit-codes, quoting or plans\n");
 }
 
 void help_append_options(const char *names, struct buffer *into)
 {
+    for (unsigned i = 0; options_row(i); i++)
+        if (word_is_listed(options_row(i)->name, names))
+            append_option(options_row(i), options_row(i)->help, into);
+}
+
+void help_append_all_options(struct buffer *into)
+{
+    buffer_printf(into, "%s\n\noptions of all commands:\n", option_values);
+    for (unsigned i = 0; options_row(i); i++)
+        if (options_row(i)->scope != OPTION_OF_COMMANDS)
+            append_option(options_row(i), options_row(i)->help, into);
+    buffer_printf(into, "\noptions of some commands:\n");
     for (unsigned i = 0; options_row(i); i++) {
-        if (names && !word_is_listed(options_row(i)->name, names))
+        if (options_row(i)->scope != OPTION_OF_COMMANDS)
             continue;
-        struct buffer text = {0};
+        struct buffer text = {};
         help_append_users(options_row(i), &text);
-        buffer_printf(&text, "%s%s", text.length ? ": " : "", options_row(i)->help);
+        buffer_printf(&text, ": %s", options_row(i)->help);
         buffer_append(&text, "", 1);
         append_option(options_row(i), (const char *)text.bytes, into);
         buffer_free(&text);

@@ -18,10 +18,10 @@
 
 const struct config_program doctor_program = {
     .name = "conure-launch doctor",
-    .purpose = "Checks the configuration, this machine, the node and the other members, and\n"
-               "says how to solve each problem. Exits with 1 if there is one.\n"
-               "Before the first start of the node, pass its --config or its flags.\n"
-               "Afterwards, --data-dir is enough.",
+    .purpose =
+        "Checks the configuration, this machine, the node and the other members, and says how to "
+        "solve each problem. Exits with 1 if there is one. Before the first start of the node, "
+        "pass its --config or its flags. Afterwards, --data-dir is enough.",
     .has_late_flags = true,
     .finds_node = true,
     .shown_settings = "--data-dir",

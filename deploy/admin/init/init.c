@@ -1,5 +1,6 @@
 #include "deploy/admin/init/init.h"
 
+#include "common/config/usage.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "deploy/admin/init/advice.h"
@@ -18,36 +19,42 @@
 
 static const char usage[] =
     "usage: conure-launch init DIR NAME=HOST... [flags]\n"
-    "Creates the files of a cluster with TLS and a token: DIR/NAME for each node, and DIR/admin.\n"
-    "HOST is a name or an address. HOST:HTTP_PORT:RAFT_PORT:ETCD_PORT changes the ports from "
-    "8081,\n"
-    "7001 and 2379.\n\n"
-    "  conure-launch init cluster node1=10.0.0.1 node2=10.0.0.2 node3=10.0.0.3\n\n"
+    "Creates the configuration, certificates and secrets of a cluster with TLS and a token: the "
+    "folder DIR/NAME for each node, and DIR/admin for you. It contacts no node, and prints how "
+    "to copy the folders and start the nodes.\n\n"
+    "    conure-launch init cluster node1=10.0.0.1 node2=10.0.0.2 node3=10.0.0.3\n\n"
+    "HOST is the name or IP address at which other machines reach the node. Behind NAT, use a "
+    "name, because a node binds its Raft port to an IP address that you give. To change the "
+    "ports 8081, 7001 and 2379, write HOST:HTTP_PORT:RAFT_PORT:ETCD_PORT.\n\n"
     "flags:\n"
-    "  --etcd         also serve the etcd API\n"
-    "  --mtls         require a certificate from every client\n"
-    "  --client NAME  create DIR/NAME, a certificate for Kubernetes; implies --etcd and --mtls,\n"
-    "                 and gives every certificate of the CA all permissions on the etcd port,\n"
-    "                 except those of --limited-client\n"
-    "  --limited-client NAME\n"
-    "                 create DIR/NAME, a certificate with only the permissions of the token NAME,\n"
-    "                 on both ports and also beside a --client; implies --mtls\n"
-    "  --name HOST    another name in the certificate of each node, such as a load balancer's\n"
-    "  --balancer HOST[:PORT]\n"
-    "                 for an autoscaling group: nodes and the shell find the cluster only through\n"
-    "                 this load balancer (default port 8081), and no node creates it by itself;\n"
-    "                 needs no NAME=HOST, because each machine adds itself with --add\n"
-    "  --days N       validity of the certificates (default 730)\n"
-    "  --help         show this help\n\n"
-    "Later, one of these changes DIR. It needs DIR/admin, and keeps the previous files in "
-    "DIR/old:\n"
-    "  --add          add the nodes NAME=HOST, a --client or a --limited-client\n"
-    "  --replace      create the folders of the nodes NAME[=HOST] again, for new machines;\n"
-    "                 keeps what you have added to their conuredb.yaml\n"
-    "  --remove       forget the nodes or clients NAME\n"
-    "  --renew        create new certificates for all nodes and clients\n"
-    "  --new-ca       create a new CA, and still trust the old one; --renew comes next\n"
-    "  --drop-old-ca  stop trusting the old CA\n";
+    "  --etcd                  \talso serve the etcd API\n"
+    "  --mtls                  \trequire a certificate from every client, on both ports\n"
+    "  --client NAME           \tcreate DIR/NAME, a certificate for Kubernetes; implies --etcd "
+    "and --mtls, and gives every certificate of the CA all permissions on the etcd port, except "
+    "those of --limited-client\n"
+    "  --limited-client NAME   \tcreate DIR/NAME, a certificate with only the permissions of the "
+    "token NAME, on both ports; implies --mtls\n"
+    "  --name HOST             \tadd a name, such as a load balancer's, to the certificate of "
+    "each node; also works with --renew\n"
+    "  --balancer HOST[:PORT]  \tfor an autoscaling group: nodes and the shell find the cluster "
+    "only through this load balancer (default port 8081), and no node creates it by itself; "
+    "needs no NAME=HOST, because each machine adds itself with --add\n"
+    "  --days N                \tthe validity of the certificates (default 730); the CA is valid "
+    "for 3650 days\n"
+    "  --help                  \tshow this help\n\n"
+    "Later, one of the following flags changes DIR. The command needs DIR/admin, keeps the files "
+    "that it replaces in DIR/old, including private keys, and prints what you must change on the "
+    "other nodes.\n\n"
+    "  --add                   \tadd the nodes NAME=HOST, a --client or a --limited-client\n"
+    "  --replace               \tcreate the folders of the nodes NAME[=HOST] again, for new "
+    "machines, and keep what you have added to their conuredb.yaml; if you replace all of "
+    "several nodes, they wait for a restore\n"
+    "  --remove                \tforget the nodes or clients NAME; this revokes no certificate, "
+    "and a node remains a member until \"conure-repl remove\"\n"
+    "  --renew                 \tcreate new keys and certificates for all nodes and clients\n"
+    "  --new-ca                \tcreate a new CA, even if the old key is lost, and still trust "
+    "the old one; --renew comes next\n"
+    "  --drop-old-ca           \tstop trusting the old CA, as the last step\n";
 
 /* ---- actions ---- */
 
@@ -388,7 +395,7 @@ int init_run(const struct config *config, int words_count, char **words)
     (void)config;
     for (int i = 1; i < words_count; i++)
         if (!strcmp(words[i], "--help") || !strcmp(words[i], "-h"))
-            return fputs(usage, stdout) < 0 ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+            return usage_print(usage);
     struct command_line line = {
         .action = actions, .options = memory_new_zeroed((size_t)words_count, sizeof(struct given))};
     folders.batch.error = &error;

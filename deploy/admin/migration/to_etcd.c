@@ -29,16 +29,21 @@ static const struct config_flag flags[] = {
      "etcd's data directory, in which " NAME " is the member's name (default: /var/lib/etcd)",
      &etcd_data_dir},
     {"peer-scheme", "SCHEME",
-     "of etcd's peer URLs: http or https (default: https if this node has tls_cert)", &peer_scheme},
+     "the scheme of etcd's peer URLs, http or https (default: https if this node has tls_cert)",
+     &peer_scheme},
     {"assume-stopped", "NAMES",
      "members that serve no etcd clients, but cannot be reached to prove it", &assumed},
     {NULL},
 };
 const struct config_program to_etcd_program = {
     .name = "conure-launch to-etcd",
-    .purpose = "Saves a snapshot for etcd in the new FILE, and prints the command that restores it "
-               "on each member.\nFirst run conure-launch stop etcdd on all nodes, so that no write "
-               "follows the snapshot.",
+    .purpose =
+        "Saves the data of the running cluster in the new FILE as an etcd snapshot, and prints "
+        "the command that restores it on each etcd member. The members take over the names and "
+        "Raft addresses of the nodes.\n\n"
+        "First run \"conure-launch stop etcdd\" on all nodes, because writes after the snapshot "
+        "would be lost. The command refuses to run unless it can confirm that no member serves "
+        "etcd clients.",
     .operands = "FILE",
     .flags = flags,
     .has_late_flags = true,

@@ -109,13 +109,11 @@ def options_of(text):
 
 
 def keys_of(build):
-    """The configuration table: each of its keys is an option of all daemons."""
-    options = [options_of(run(build, f"conure-{daemon}", "--help")) for daemon in ("storaged", "raftd", "httpd")]
-    return {name[2:].replace("-", "_") for name in set.intersection(*options) - {"--config", "--help", "--version"}}
+    return set(re.findall(r"^  (\w+) ", run(build, "conure-launch", "help", "settings"), re.M))
 
 
 def settings_of(build, *command):
-    """The --help of a command omits most settings, so this tries them: an unknown flag before --help is an error."""
+    """A --help omits most settings, so this tries them: an unknown flag before --help is an error."""
     flags = (f"--{key.replace('_', '-')}" for key in keys_of(build))
     return {flag for flag in flags if run(build, *command, f"{flag}=1", "--help")}
 
@@ -125,7 +123,8 @@ def names_in_help(build):
         text = run(build, program, "--help")
         if program == "conure-repl":
             text += run(build, program, "help", "options")
-        yield from (f"option {program} {name}" for name in options_of(text))
+        settings = set() if program == "conure-repl" else settings_of(build, program)
+        yield from (f"option {program} {name}" for name in options_of(text) | settings)
         yield from (f"variable {name}" for name in re.findall(r"\bCONURE_[A-Z]+", text))
     for command in ("restore", "recover"):
         options = options_of(run(build, "conure-launch", command, "--help"))

@@ -37,6 +37,7 @@ CASES = [
     ("conure-repl --server URL get man", "many/"),
     ("conure-launch restart raf", "raftd"),
     ("conure-launch ini", "init"),
+    ("conure-launch --election-t", "--election-timeout"),
     ("conure-launch init cluster --ren", "--renew"),
 ]
 

@@ -94,8 +94,7 @@ class Reload(unittest.TestCase):
                          "raft_addr": self.unused, "tls_ca": self.tls["tls_cert"], "members_file": members}),
             ({"raftd", *FRONTS}, {"election_timeout": "2s", "bootstrap_quorum": "majority"}),
             (FRONTS, of_fronts)]
-        flags = re.findall(r"^  --(\w[\w-]*)", output_of(LAUNCH, "--help"), re.M)
-        self.assertEqual({flag.replace("-", "_") for flag in flags} - {"config", "help", "version"},
+        self.assertEqual(set(re.findall(r"^  (\w+) ", output_of(LAUNCH, "help", "settings"), re.M)),
                          {*waiting, *(key for _, keys in applied for key in keys), "seeds"})
         for key, value in waiting.items():
             with self.subTest(key):

@@ -1,5 +1,6 @@
 #include "deploy/admin/migration/from_etcd/from_etcd.h"
 
+#include "common/config/usage.h"
 #include "common/text.h"
 #include "deploy/admin/migration/from_etcd/convert.h"
 #include "deploy/admin/migration/from_etcd/files.h"
@@ -13,18 +14,22 @@
 #include <unistd.h>
 
 static const char usage[] =
-    "usage: conure-launch from-etcd [--pid PID] [FLAG...] > conuredb.yaml\n"
-    "       conure-launch from-etcd FILE... [FLAG...] > conuredb.yaml\n\n"
-    "Prints the configuration that replaces one etcd member, and lists what remains to do.\n"
-    "It reads the etcd that runs on this machine, and asks it for the members of its cluster.\n\n"
-    "  --pid PID               the process, if there are several\n"
-    "  --endpoints URLS        where it responds (default: its client URLs)\n"
-    "  --cacert, --cert, --key FILE\n"
-    "                          for TLS (default: the ETCDCTL_* variables, or the member's files)\n"
-    "  --user NAME[:PASSWORD]  if etcd requires a user (default: ETCDCTL_USER)\n\n"
-    "FILE is etcd's configuration file, its pod manifest, its systemd unit or a file of ETCD_*\n"
-    "variables. etcd's flags override the process and the files. Without --pid or a file, these\n"
-    "flags and the ETCD_* variables of the environment are converted, if there are any.\n";
+    "usage: conure-launch from-etcd [--pid PID | FILE...] [FLAG...] > conuredb.yaml\n"
+    "Prints the configuration of the node that replaces one etcd member, and lists what remains "
+    "to do. By default, it reads the etcd that runs on this machine, and asks it for the members "
+    "of its cluster.\n\n"
+    "FILE is etcd's configuration file, its pod manifest, its systemd unit or a file of ETCD_* "
+    "variables. A FLAG of etcd overrides the process and the files. Without --pid or a file, the "
+    "command converts only these flags and the ETCD_* variables of the environment, if there are "
+    "any.\n\n"
+    "flags:\n"
+    "  --pid PID               \tthe process of etcd, if there are several\n"
+    "  --endpoints URLS        \twhere etcd responds (default: its client URLs)\n"
+    "  --cacert FILE           \tetcd's CA (default: ETCDCTL_CACERT, or the member's file)\n"
+    "  --cert FILE             \ta client certificate (default: ETCDCTL_CERT, or the member's "
+    "file)\n"
+    "  --key FILE              \tits private key (default: ETCDCTL_KEY, or the member's file)\n"
+    "  --user NAME[:PASSWORD]  \ta user, if etcd requires one (default: ETCDCTL_USER)\n";
 
 /* With a configuration file, etcd ignores everything else. */
 static int follow_config_file(struct settings *settings, struct error *error)
@@ -124,7 +129,7 @@ int from_etcd_run(const struct config *config, int words_count, char **words)
     (void)config;
     for (int i = 1; i < words_count; i++)
         if (!strcmp(words[i], "--help") || !strcmp(words[i], "-h"))
-            return fputs(usage, stdout) < 0 ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+            return usage_print(usage);
     if (!read_all(&conversion, &flags, words + 1, (size_t)words_count - 1))
         convert_all(&conversion);
     if (!conversion.error.text[0])

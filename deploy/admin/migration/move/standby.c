@@ -29,10 +29,9 @@
 
 const struct config_program standby_program = {
     .name = "conure-launch standby",
-    .purpose =
-        "Keeps this member's copy during a migration from etcd. Do not run it yourself: name it in "
-        "--standby of\nconure-launch restore --follow, which talks to it on standard input "
-        "and output.",
+    .purpose = "Keeps this member's copy during a migration from etcd. Do not run it yourself: "
+               "\"conure-launch restore --follow\" starts it through --standby, and talks to it on "
+               "standard input and output.",
     .has_late_flags = true,
     .shown_settings = "--data-dir",
 };
