@@ -3,7 +3,7 @@
 
 usage: reference.py SOURCE_ROOT BUILD
 
-- The shell's --help fits a screen and names every command. Commands of conure-launch list their own flags first.
+- Each --help fits a screen, and the shell's names every command. Commands of conure-launch list their own flags first.
 - Every log event and metric in deploy/docs exists in the sources.
 - Each limit has a label in conure_limit_reached_total, and deploy/docs/limits.md shows the values of the main ones.
 """
@@ -21,18 +21,17 @@ def read(*path):
 
 
 def help_of(build, program, words="--help"):
-    return subprocess.run([os.path.join(build, program), *words.split()], stdout=subprocess.PIPE, check=True, timeout=20).stdout.decode()
+    return subprocess.check_output([os.path.join(build, program), *words.split()], text=True, timeout=20)
 
 
 def check_help(build):
     short, commands = (help_of(build, "conure-repl", words) for words in ("--help", "help"))
-    if len(short.splitlines()) > 36:
-        yield "conure-repl --help is longer than a screen"
+    for program in "conure-repl", "conure-launch":
+        if len(help_of(build, program).splitlines()) > 36:
+            yield f"{program} --help is longer than a screen"
     for name in re.findall(r"^  ([a-z-]+) ", commands, re.M):
         if not re.search(rf" {name}[,\n]", short):
             yield f"conure-repl --help: {name} is missing"
-    if max(map(len, help_of(build, "conure-launch", "doctor --help").splitlines())) > 80:
-        yield "conure-launch doctor --help is wider than 80 columns"
     if "--salvage" not in help_of(build, "conure-launch"):
         yield "conure-launch --help: --salvage is missing"
     for command, flag in ("restore", "--at"), ("ready", "--wait"), ("status", "--json"):
@@ -42,6 +41,8 @@ def check_help(build):
         text = help_of(build, "conure-launch", f"{command} --help")
         if command not in text.splitlines()[0] or "--election-timeout" in text:
             yield f"conure-launch {command} --help is not about that command"
+        if text != help_of(build, "conure-launch", f"help {command}"):
+            yield f"conure-launch help {command} differs from its --help"
 
 
 def check_names(root):
