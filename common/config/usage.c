@@ -121,6 +121,8 @@ int usage_print_program(const struct config_program *program)
     buffer_printf(&text, "usage: %s [flags]%s%s\n%s\n\nflags:\n", program->name,
                   operands[0] ? " " : "", operands, program->purpose);
     for (const struct config_flag *flag = program->flags; flag && flag->name; flag++) {
+        if (!flag->help)
+            continue;
         append_flag(flag->name, flag->value, &text);
         buffer_printf(&text, "%s\n", flag->help);
     }

@@ -15,7 +15,8 @@ constexpr size_t USAGE_COLUMNS = 80;
  * continues. */
 void usage_wrap(const char *text, size_t width, struct buffer *into);
 
-/* These print to standard output, wrapped at USAGE_COLUMNS, and return the exit code. */
+/* These print to standard output, wrapped at USAGE_COLUMNS, and return the exit code. A flag
+ * whose help is nullptr is not listed. */
 int usage_print(const char *text);
 int usage_print_program(const struct config_program *program);
 int usage_print_settings(void);

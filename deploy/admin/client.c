@@ -20,6 +20,8 @@ static const struct config_flag flags[] = {
     {"json", NULL, "print the result as JSON", &is_json},
     {NULL},
 };
+/* The other commands parse --json only to say where it belongs. */
+static const struct config_flag refused_flags[] = {{"json", nullptr, nullptr, &is_json}, {}};
 
 #define OF_A_RUNNING_NODE                                                                          \
     .name = "conure-launch", .has_late_flags = true, .finds_node = true,                           \
@@ -42,6 +44,7 @@ const struct config_program client_start_program = {
         "or storaged, the command waits until the node has caught up, or until something has "
         "prevented that for 3 seconds.",
     .operands = "start DAEMON",
+    .flags = refused_flags,
 };
 
 const struct config_program client_stop_program = {
@@ -50,6 +53,7 @@ const struct config_program client_stop_program = {
                ". To stop the whole "
                "node, send SIGTERM to the launcher.",
     .operands = "stop DAEMON",
+    .flags = refused_flags,
 };
 
 const struct config_program client_restart_program = {
@@ -59,6 +63,7 @@ const struct config_program client_restart_program = {
         ". "
         "The node refuses no connection in the meantime, and requests wait for the daemon.",
     .operands = "restart DAEMON",
+    .flags = refused_flags,
 };
 
 const struct config_program client_reload_program = {
@@ -70,6 +75,7 @@ const struct config_program client_reload_program = {
         "If the file is invalid, a daemon cannot use the new settings, or a changed setting "
         "needs a restart of the node, the command fails, and the node keeps its old settings.",
     .operands = "reload",
+    .flags = refused_flags,
 };
 
 static int client_connect(const char *data_dir, int *ret_fd, struct error *error)
@@ -162,6 +168,8 @@ static int client_send(const struct config *config, const char *line)
 {
     struct error error = {""};
     struct buffer reply = {0};
+    if (is_json && strcmp(line, "status") != 0)
+        return fail(EXIT_CODE_USAGE, "--json: only the command status has this flag");
     int exit_code = client_ask(config->data_dir, line, &reply, &error)
                         ? fail(EXIT_CODE_FAILURE, "%s", error.text)
                         : client_show(&reply);

@@ -136,7 +136,7 @@ START_TEST(test_installed_commands_accept_flags_on_both_sides)
         ck_assert_msg(strstr(output, commands[i][1]) != NULL, "%s: %s", commands[i][0], output);
     }
     TYPES(0, "\"node_id\"", "%s --json status --config %s", launch, node.config);
-    TYPES(2, "unknown flag --json", "%s stop httpd --json --config %s", launch,
+    TYPES(2, "--json: only the command status", "%s stop httpd --json --config %s", launch,
           node.config);
     TYPES(2, "did you mean status?", "%s stauts --config %s", launch, node.config);
     TYPES(2, "unexpected argument \"now\"", "%s doctor now --config %s", launch, node.config);
