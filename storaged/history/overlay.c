@@ -126,16 +126,34 @@ static bool is_spare(const struct overlay *overlay)
     return overlay->partition && overlay->partition->users > 2;
 }
 
-/* Returns false if no such overlay is unused. */
-static bool free_least_recent(struct overlays *overlays, bool must_be_spare)
+/* nullptr: no such overlay is unused. */
+static struct overlay *find_least_recent(const struct overlays *overlays, bool must_be_spare)
 {
     struct overlay *overlay = TAILQ_FIRST(&overlays->list);
     while (overlay && (overlay->users || (must_be_spare && !is_spare(overlay))))
         overlay = TAILQ_NEXT(overlay, link);
-    if (!overlay)
-        return false;
-    overlay_free(overlay);
-    return true;
+    return overlay;
+}
+
+/* A range is read again from its beginning. If a list freed its own least recently used part, that would
+ * always be the next one needed. So it frees the nearest part before its previous one instead. */
+static struct overlay *find_spare(const struct overlay *grown)
+{
+    struct overlay *overlay, *found = find_least_recent(grown->owner, true);
+    ptrdiff_t nearest = PTRDIFF_MAX;
+    if (!found || found->partition != grown->partition || !grown->part)
+        return found;
+    TAILQ_FOREACH(overlay, &grown->owner->list, link)
+    {
+        if (overlay->users || overlay->partition != grown->partition || !overlay->part)
+            continue;
+        ptrdiff_t behind = (grown->part - overlay->part) * (grown->span.is_reverse ? -1 : 1);
+        if (behind > 1 && behind < nearest) {
+            nearest = behind;
+            found = overlay;
+        }
+    }
+    return found;
 }
 
 /* An unused overlay is mostly that of a list between two pages. If it were freed, lists would take turns
@@ -146,12 +164,13 @@ static void limit_memory(struct overlay *grown)
     if (shrinkable_bytes(grown) > overlays->each_bytes_max)
         shrink(grown);
     while (overlays->bytes > overlays->all_bytes_max) {
-        if (free_least_recent(overlays, true))
-            continue;
-        struct overlay *largest = find_largest(overlays);
+        struct overlay *unused = find_spare(grown);
+        struct overlay *largest = unused ? nullptr : find_largest(overlays);
         if (largest)
             shrink(largest);
-        else if (!free_least_recent(overlays, false))
+        else if (unused || (unused = find_least_recent(overlays, false)))
+            overlay_free(unused);
+        else
             return;
     }
 }
@@ -438,7 +457,7 @@ void overlay_release(struct overlay **held)
     TAILQ_REMOVE(&overlays->list, overlay, link);
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
     if (overlays->unused_count > OVERLAYS_UNUSED_MAX)
-        (void)free_least_recent(overlays, false);
+        overlay_free(find_least_recent(overlays, false));
 }
 
 void overlays_init(struct overlays *overlays)

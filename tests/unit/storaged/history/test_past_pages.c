@@ -80,8 +80,8 @@ static void list_after_mass_change(bool is_tight)
         do
             ck_assert(check_scan(&page, 0));
         while (turn_pages(&page, PAGE));
-        /* The first page counts all keys, and its parts are kept if they fit the memory. */
-        ck_assert_uint_lt(overlays->changes_read, is_tight ? 5 * KEYS : 3 * KEYS + KEYS / 4);
+        /* The first page counts all keys, and as many of its parts are kept as fit the memory. */
+        ck_assert_uint_lt(overlays->changes_read, is_tight ? 4 * KEYS : 3 * KEYS + KEYS / 4);
         ck_assert_uint_le(overlays->bytes, overlays->all_bytes_max);
         overlays_forget(overlays);
         ck_assert_uint_eq(overlays->bytes, 0);
