@@ -12,6 +12,7 @@
 #define JOINED_PAGES_MAX 64u
 #define MISSING_PAGE_RECORDS 16u /* a guess, for branches too */
 #define MISSING_PAGE_FOLDERS 2u
+constexpr unsigned GROUP_CHECKS = 3; /* of single pages; random reads seldom make so many */
 
 /* ---- pages ---- */
 
@@ -33,6 +34,22 @@ bool scout_is_running(const struct pager *pager)
 void scout_forget(struct scout *scout)
 {
     memset(scout->cached, 0, sizeof(scout->cached));
+    memset(scout->groups, 0, sizeof(scout->groups));
+}
+
+/* Asking the kernel about a whole group costs little more than asking about one page. So work that
+ * returns to a group, as a long read does, asks about all of it once. */
+static bool is_cached(const struct pager *pager, uint64_t number, uint64_t pages)
+{
+    struct scout_group *group = &pager->scout->groups[number / SCOUT_GROUP_PAGES % SCOUT_GROUPS];
+    uint64_t first = number - number % SCOUT_GROUP_PAGES, end = first + SCOUT_GROUP_PAGES;
+    if (number + pages > end || end > pager->file_pages)
+        return pager_is_cached(pager, number, pages);
+    if (group->first != first)
+        *group = (struct scout_group){.first = first};
+    if (++group->checks == GROUP_CHECKS)
+        group->is_cached = pager_is_cached(pager, first, SCOUT_GROUP_PAGES);
+    return group->is_cached || pager_is_cached(pager, number, pages);
 }
 
 bool scout_finds(struct pager *pager, uint64_t number, uint64_t pages)
@@ -47,7 +64,7 @@ bool scout_finds(struct pager *pager, uint64_t number, uint64_t pages)
     if (pages == 1 && *cached == number)
         return true;
     scout->pages += pages;
-    if (pager_is_cached(pager, number, pages)) {
+    if (is_cached(pager, number, pages)) {
         *cached = number;
         return true;
     }

@@ -16,9 +16,18 @@
  * bounds the work for a request with many large ranges, which the store itself refuses early. */
 #define SCOUT_CHECKS_MAX 65536u
 #define SCOUT_CACHED_SLOTS 256u
+constexpr unsigned SCOUT_GROUP_PAGES = 64;
+constexpr unsigned SCOUT_GROUPS = 64;
 
 struct page_run {
     uint64_t number, pages;
+};
+
+/* Adjacent pages, from a multiple of SCOUT_GROUP_PAGES on. */
+struct scout_group {
+    uint64_t first;
+    unsigned checks;
+    bool is_cached; /* all of them are known to be */
 };
 
 /* Zeros at first. */
@@ -28,6 +37,7 @@ struct scout {
     /* Cached pages count too, or each round would load more pages and evict those of the last one. */
     uint64_t pages, pages_max;
     uint64_t cached[SCOUT_CACHED_SLOTS]; /* single pages that need not be checked again */
+    struct scout_group groups[SCOUT_GROUPS];
 };
 
 /* After `pages_max` pages, all others seem to be missing, but are not noted. */

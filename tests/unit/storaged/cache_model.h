@@ -96,13 +96,13 @@ WRAP(bool, pager_copy_value, struct pager *pager, struct page_ref ref, size_t by
 
 WRAP(bool, pager_is_cached, const struct pager *pager, uint64_t number, uint64_t pages)
 {
-    bool is_cached = true;
+    bool is_cached = true, is_group = pages == SCOUT_GROUP_PAGES && number % pages == 0;
     ck_assert_uint_le(number + pages, MODEL_PAGES);
     for (uint8_t *page = model.pages + number; pages--; page++) {
         *page |= model.is_sparing ? IS_SPARED : 0;
         if (*page & IS_CACHED)
             continue;
-        *page |= pager->scout ? IS_NOTED : 0;
+        *page |= pager->scout && !is_group ? IS_NOTED : 0;
         is_cached = false;
     }
     return is_cached;

@@ -4,6 +4,7 @@
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/reads/scan.h"
+#include "storaged/tree/pager_private.h"
 
 #define PAGES_MAX 65536u
 #define SMALL_KEYS 40000u
@@ -21,6 +22,11 @@ static struct {
     unsigned checked, read;                             /* a page counts once in each step */
     unsigned missed;                                    /* read before any scout has checked it */
 } pages;
+
+static struct {
+    uint64_t evicted; /* the only missing page; 0: the pages are counted instead */
+    unsigned questions;
+} kernel;
 
 static steps_fn *real_step; /* there is one call at a time */
 static fetch_fn *real_scout;
@@ -59,7 +65,12 @@ static bool counted_step(void *context)
 WRAP(bool, pager_is_cached, const struct pager *pager, uint64_t number, uint64_t count)
 {
     (void)pager;
-    (void)count;
+    if (kernel.evicted) {
+        kernel.questions++;
+        return number > kernel.evicted || number + count <= kernel.evicted;
+    }
+    if (count == SCOUT_GROUP_PAGES) /* so the scout must name each page */
+        return false;
     if (number < PAGES_MAX && pages.checked_in[number] != pages.step) {
         pages.checked_in[number] = pages.step;
         pages.checked++;
@@ -219,6 +230,24 @@ START_TEST(test_scouts_of_scans_check_what_their_steps_read)
 }
 END_TEST
 
+START_TEST(test_scout_of_a_long_read_asks_about_groups_of_pages)
+{
+    open_store_with_history();
+    struct pager *pager = store_pager(caller_store(&caller));
+    struct scout scout = {};
+    kernel.evicted = 2 * SCOUT_GROUP_PAGES - 1;
+    scout_begin(&scout, pager, PAGES_MAX);
+    for (uint64_t number = 1; number < pager->file_pages; number++)
+        ck_assert(scout_finds(pager, number, 1) == (number != kernel.evicted));
+    scout_end(&scout, pager);
+    ck_assert_uint_eq(scout.missing.length, sizeof(struct page_run));
+    ck_assert_uint_lt(kernel.questions, pager->file_pages / 8);
+    kernel.evicted = 0;
+    buffer_free(&scout.missing);
+    caller_close(&caller);
+}
+END_TEST
+
 /* ---- watches ---- */
 
 static void read_watch(const char *prefix)
@@ -254,4 +283,5 @@ START_TEST(test_scouts_of_watches_check_what_their_steps_read)
 END_TEST
 
 UNIT_MAIN_WITHIN(300, "scout_work", test_scouts_of_scans_check_what_their_steps_read,
+                 test_scout_of_a_long_read_asks_about_groups_of_pages,
                  test_scouts_of_watches_check_what_their_steps_read)
