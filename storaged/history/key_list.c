@@ -6,18 +6,15 @@
 #include <string.h>
 
 #define BLOCK_ENTRIES_MAX 256u
+constexpr unsigned PREFETCHED_AHEAD = 3;
 
+/* Only the first `sorted` entries are in order. But except in the first block, no key is before the first. */
 struct key_block {
-    unsigned count;
+    unsigned count, sorted;
     struct key_entry *entries[BLOCK_ENTRIES_MAX];
 };
 
 /* ---- searching ---- */
-
-struct place {
-    unsigned block, slot;
-    bool is_found;
-};
 
 /* Returns the last block that begins at or before the key, or the first one. */
 static unsigned search_block(const struct key_list *list, struct bytes key)
@@ -33,56 +30,83 @@ static unsigned search_block(const struct key_list *list, struct bytes key)
     return low;
 }
 
-/* Returns the place of the first key >= `key` in its block, which can be after the last one. The list
- * must not be empty. */
-static struct place search(const struct key_list *list, struct bytes key)
+/* Returns the first of the sorted entries that is not before the key, or `sorted`. */
+static unsigned search_slot(const struct key_block *block, struct bytes key)
 {
-    struct place place = {.block = search_block(list, key)};
-    const struct key_block *block = list->blocks[place.block];
-    unsigned high = block->count;
-    while (place.slot < high) {
-        unsigned middle = place.slot + (high - place.slot) / 2;
-        int order = node_compare(block->entries[middle]->key, key);
-        if (order < 0)
-            place.slot = middle + 1;
+    unsigned low = 0, high = block->sorted;
+    while (low < high) {
+        unsigned middle = low + (high - low) / 2;
+        if (node_compare(block->entries[middle]->key, key) < 0)
+            low = middle + 1;
         else
             high = middle;
-        place.is_found = place.is_found || order == 0;
     }
-    return place;
+    return low;
+}
+
+/* A large list exceeds the processor's cache, so a search in a random block waits for the memory at each
+ * comparison. If the new entries of a block are sorted together, each key is fetched only once. */
+static struct key_block *sorted_block(const struct key_list *list, unsigned at)
+{
+    struct key_block *block = list->blocks[at];
+    for (; block->sorted < block->count; block->sorted++) {
+        struct key_entry *entry = block->entries[block->sorted];
+        unsigned slot = search_slot(block, entry->key);
+        memmove(block->entries + slot + 1, block->entries + slot,
+                (block->sorted - slot) * sizeof(struct key_entry *));
+        block->entries[slot] = entry;
+    }
+    return block;
+}
+
+/* The slot may follow the last one of its block. */
+static struct key_place place_at(const struct key_list *list, unsigned block, unsigned slot)
+{
+    if (block < list->count && slot == list->blocks[block]->count)
+        block++, slot = 0;
+    if (block == list->count)
+        return (struct key_place){.block = block};
+    return (struct key_place){sorted_block(list, block)->entries[slot], block, slot};
+}
+
+static struct key_place place_before(const struct key_list *list, struct key_place place)
+{
+    if (place.slot)
+        return place_at(list, place.block, place.slot - 1);
+    if (!place.block)
+        return (struct key_place){};
+    return place_at(list, place.block - 1, list->blocks[place.block - 1]->count - 1);
+}
+
+struct key_place key_list_first_from(const struct key_list *list, struct bytes key)
+{
+    unsigned block = search_block(list, key);
+    return place_at(list, block, list->count ? search_slot(sorted_block(list, block), key) : 0);
+}
+
+struct key_place key_list_last_before(const struct key_list *list, struct bytes key)
+{
+    return place_before(list, key.length ? key_list_first_from(list, key)
+                                         : place_at(list, list->count, 0));
 }
 
 struct key_entry *key_list_find(const struct key_list *list, struct bytes key)
 {
-    struct place place = {.is_found = false};
-    if (list->count)
-        place = search(list, key);
-    return place.is_found ? list->blocks[place.block]->entries[place.slot] : NULL;
+    struct key_entry *entry = key_list_first_from(list, key).entry;
+    return entry && !node_compare(entry->key, key) ? entry : nullptr;
 }
 
-struct key_entry *key_list_first_from(const struct key_list *list, struct bytes key)
+/* Neighbours are far apart in memory, but mostly have the same size. */
+struct key_place key_list_next(const struct key_list *list, struct key_place place, bool is_reverse)
 {
-    if (!list->count)
-        return NULL;
-    struct place place = search(list, key);
-    if (place.slot < list->blocks[place.block]->count)
-        return list->blocks[place.block]->entries[place.slot];
-    return place.block + 1 < list->count ? list->blocks[place.block + 1]->entries[0] : NULL;
-}
-
-static struct key_entry *last_of(const struct key_block *block)
-{
-    return block->entries[block->count - 1];
-}
-
-struct key_entry *key_list_last_before(const struct key_list *list, struct bytes key)
-{
-    if (!list->count || !key.length)
-        return list->count ? last_of(list->blocks[list->count - 1]) : NULL;
-    struct place place = search(list, key);
-    if (place.slot)
-        return list->blocks[place.block]->entries[place.slot - 1];
-    return place.block ? last_of(list->blocks[place.block - 1]) : NULL;
+    const struct key_block *block = list->blocks[place.block];
+    unsigned ahead = is_reverse ? place.slot - PREFETCHED_AHEAD : place.slot + PREFETCHED_AHEAD;
+    size_t bytes =
+        (size_t)(place.entry->key.bytes - (uint8_t *)place.entry) + place.entry->key.length;
+    for (size_t at = 0; ahead < block->count && at < bytes + CACHE_LINE_BYTES;
+         at += CACHE_LINE_BYTES)
+        __builtin_prefetch((uint8_t *)block->entries[ahead] + at);
+    return is_reverse ? place_before(list, place) : place_at(list, place.block, place.slot + 1);
 }
 
 /* ---- changing ---- */
@@ -96,16 +120,16 @@ static void insert_block(struct key_list *list, unsigned at)
     memmove(list->blocks + at + 1, list->blocks + at,
             (list->count - at) * sizeof(struct key_block *));
     list->blocks[at] = memory_new(sizeof(struct key_block));
-    list->blocks[at]->count = 0;
+    list->blocks[at]->count = list->blocks[at]->sorted = 0;
     list->count++;
 }
 
 static void split_block(struct key_list *list, unsigned at)
 {
     insert_block(list, at + 1);
-    struct key_block *left = list->blocks[at], *right = list->blocks[at + 1];
-    right->count = left->count / 2;
-    left->count -= right->count;
+    struct key_block *left = sorted_block(list, at), *right = list->blocks[at + 1];
+    right->sorted = right->count = left->count / 2;
+    left->sorted = left->count -= right->count;
     memcpy(right->entries, left->entries + left->count, right->count * sizeof(struct key_entry *));
 }
 
@@ -113,16 +137,13 @@ void key_list_insert(struct key_list *list, struct key_entry *entry)
 {
     if (!list->count)
         insert_block(list, 0);
-    struct place place = search(list, entry->key);
-    if (list->blocks[place.block]->count == BLOCK_ENTRIES_MAX) {
-        split_block(list, place.block);
-        place = search(list, entry->key);
+    unsigned at = search_block(list, entry->key);
+    if (list->blocks[at]->count == BLOCK_ENTRIES_MAX) {
+        split_block(list, at);
+        at = search_block(list, entry->key);
     }
-    struct key_block *block = list->blocks[place.block];
-    memmove(block->entries + place.slot + 1, block->entries + place.slot,
-            (block->count - place.slot) * sizeof(struct key_entry *));
-    block->entries[place.slot] = entry;
-    block->count++;
+    struct key_block *block = list->blocks[at];
+    block->entries[block->count++] = entry;
     list->entries++;
     list->bytes += entry->key.length + entry->extra_bytes;
 }

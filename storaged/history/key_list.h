@@ -4,7 +4,7 @@
 
 #include "storaged/tree/node.h"
 
-/* The first member of what the list contains, which is allocated with malloc. */
+/* The first member of what the list contains, which is allocated with malloc and also holds the key. */
 struct key_entry {
     struct bytes key;
     size_t extra_bytes; /* that count like the key */
@@ -18,11 +18,20 @@ struct key_list {
     size_t entries, bytes; /* in all blocks; the bytes of keys and `extra_bytes` */
 };
 
-/* These functions return NULL if there is no such key. */
+/* It is valid until the list changes. */
+struct key_place {
+    struct key_entry *entry; /* nullptr: there is no such key */
+    unsigned block, slot;
+};
+
+/* Returns nullptr if there is no such key. */
 struct key_entry *key_list_find(const struct key_list *list, struct bytes key);
-struct key_entry *key_list_first_from(const struct key_list *list, struct bytes key);
+struct key_place key_list_first_from(const struct key_list *list, struct bytes key);
 /* An empty key stands for the end. */
-struct key_entry *key_list_last_before(const struct key_list *list, struct bytes key);
+struct key_place key_list_last_before(const struct key_list *list, struct bytes key);
+/* The neighbour of a place that has an entry. */
+struct key_place key_list_next(const struct key_list *list, struct key_place place,
+                               bool is_reverse);
 
 /* The list must not contain the key yet. */
 void key_list_insert(struct key_list *list, struct key_entry *entry);

@@ -76,9 +76,9 @@ static void drop_farther_half(struct overlay *overlay)
     key_list_remove_half(keys, span->is_reverse);
     overlay->owner->bytes -= bytes - bytes_of(overlay);
     if (span->is_reverse)
-        bound_set(&span->start, key_list_first_from(keys, (struct bytes){0})->key);
+        bound_set(&span->start, key_list_first_from(keys, (struct bytes){0}).entry->key);
     else
-        bound_set_after(&span->end, key_list_last_before(keys, (struct bytes){0})->key);
+        bound_set_after(&span->end, key_list_last_before(keys, (struct bytes){0}).entry->key);
 }
 
 /* The size of the overlay or of its partition, whichever is larger and can shrink; 0: neither can. */

@@ -134,16 +134,22 @@ static int seek_first(struct range *range)
     return code < 0 ? code : 0;
 }
 
+static void set_next_changed(struct range *range, struct key_place place)
+{
+    bool is_inside = place.entry && reaches(&range->span, place.entry->key);
+    range->next_place = place;
+    range->next_changed = is_inside ? (const struct overlay_key *)place.entry : nullptr;
+}
+
 static void find_next_changed(struct range *range)
 {
     const struct span *span = &range->span;
-    const struct key_entry *next = NULL;
+    struct key_place next = {};
     if (range->overlay)
         next = span->is_reverse
                    ? key_list_last_before(&range->overlay->keys, bound_bytes(&span->end))
                    : key_list_first_from(&range->overlay->keys, bound_bytes(&span->start));
-    range->next_changed =
-        next && reaches(span, next->key) ? (const struct overlay_key *)next : NULL;
+    set_next_changed(range, next);
 }
 
 uint64_t range_oldest(const struct view *view)
@@ -209,7 +215,8 @@ int range_next(struct range *range, const struct tree_record *record)
     if (range->span.at)
         continue_after(&range->span, record->key);
     if (changed && (range->is_old || !node_compare(record->key, changed->entry.key)))
-        find_next_changed(range);
+        set_next_changed(
+            range, key_list_next(&range->overlay->keys, range->next_place, range->span.is_reverse));
     return range->is_old ? 0 : move_cursor(range);
 }
 

@@ -28,6 +28,7 @@ struct range {
     /* At an earlier revision: */
     struct overlay *overlay;
     const struct overlay_key *next_changed; /* in the direction of the range, or NULL */
+    struct key_place next_place;            /* of that key in the overlay */
     bool is_old;                            /* the current record is that of this key */
     unsigned skipped;                       /* keys that did not exist then, since range_open */
     uint64_t oldest; /* after -ERANGE: the oldest revision that can be read instead */

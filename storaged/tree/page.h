@@ -110,6 +110,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+constexpr unsigned CACHE_LINE_BYTES = 64; /* of the processor */
+
 #define PAGE_BYTES 4096u
 #define PAGE_FORMAT_VERSION 5u /* the newest one */
 #define PAGE_FORMAT_PLAIN_RUNS 2u

@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CACHE_LINE_BYTES 64u
 #define PREFETCH_BYTES 256u /* the header and the slots of about 35 records */
 #define RELEASE_RUNS 4u     /* of closed views, processed for each new page */
 

@@ -98,16 +98,23 @@ WRAP(bool, watch_accepts, const struct watch *watch, const uint8_t *key, size_t 
     return __real_watch_accepts(watch, key, key_bytes);
 }
 
-WRAP(struct key_entry *, key_list_first_from, const struct key_list *list, struct bytes key)
+WRAP(struct key_place, key_list_first_from, const struct key_list *list, struct bytes key)
 {
     now.accesses++;
     return __real_key_list_first_from(list, key);
 }
 
-WRAP(struct key_entry *, key_list_last_before, const struct key_list *list, struct bytes key)
+WRAP(struct key_place, key_list_last_before, const struct key_list *list, struct bytes key)
 {
     now.accesses++;
     return __real_key_list_last_before(list, key);
+}
+
+WRAP(struct key_place, key_list_next, const struct key_list *list, struct key_place place,
+     bool is_reverse)
+{
+    now.accesses++;
+    return __real_key_list_next(list, place, is_reverse);
 }
 
 WRAP(bool, text_search_finds, struct text_search *search, struct bytes in)
