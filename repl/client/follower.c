@@ -12,6 +12,7 @@
 #include <string.h>
 
 #define HTTP_GONE 410
+constexpr long HTTP_UNAUTHORIZED = 401;
 
 /* ---- pairs ---- */
 
@@ -67,7 +68,7 @@ bool follower_pause(struct follower *follower)
 
 struct news {
     struct event_id id; /* of the last event */
-    bool is_endless;   /* the request is cancelled at the first event */
+    bool is_endless;    /* the request is cancelled at the first event */
     bool has_event;
     unsigned
         requests; /* the second one goes to another server, which is used only after a new list */
@@ -211,6 +212,20 @@ static bool is_retried(const struct follower *follower, int exit_code)
            (follower->is_patient && (exit_code == EXIT_UNAVAILABLE || status == HTTP_GONE));
 }
 
+/* A follower runs for months, so its token may be rotated. A file that cannot be read changes nothing. */
+static void reread_token(struct follower *follower)
+{
+    struct options options = *follower->invocation->options;
+    struct error ignored = {""};
+    if (!options.token[0] || !options.token_file ||
+        options_read_token(&options, options.token_file, &ignored))
+        return;
+    follower->renewed_options = options;
+    follower->renewed = *follower->invocation;
+    follower->renewed.options = &follower->renewed_options;
+    follower->invocation = &follower->renewed;
+}
+
 /* An error is printed when it begins, and again when its kind changes. */
 static int list_patiently(struct follower *follower, bool *ret_yields)
 {
@@ -225,6 +240,8 @@ static int list_patiently(struct follower *follower, bool *ret_yields)
         if (!exit_code || !is_retried(follower, exit_code))
             return exit_code;
         printed = exit_code;
+        if (follower->invocation->session->client.answer.status == HTTP_UNAUTHORIZED)
+            reread_token(follower);
         (void)follower_pause(follower);
     }
     return EXIT_CODE_FAILURE;

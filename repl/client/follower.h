@@ -33,6 +33,9 @@ struct follower {
     bool has_changed;  /* the last state is not a repetition */
     bool is_replaced;  /* by another cluster, and the prefix has been empty since */
     uint64_t pause_ms; /* before the next attempt */
+    /* What `invocation` points to once the token was read again. */
+    struct invocation renewed;
+    struct options renewed_options;
 };
 
 /* Waits for the first state, or for one that differs from the last. Returns an exit code if the first

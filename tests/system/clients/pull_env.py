@@ -235,6 +235,12 @@ class Watch(Case):
         self.expect_log("HTTP 401")
         self.repl("pull", "app", "out", "--watch", "--delete", "--token-file", "token", code=1)
         self.assertEqual((pull.poll(), self.files(), self.lines("runs")), (None, {"a": b"1"}, ["1"]))
+        (self.folder / "token").write_text(self.node.shell("token", "create", "u", "--read", "app/").split()[0])
+        self.expect("runs", ["1", "2"])
+        (self.folder / "token").write_text(self.node.shell("token", "create", "v", "--read", "app/").split()[0])
+        self.node.shell("token", "delete", "u")
+        self.node.shell("put", "app/a", "3")
+        self.expect("runs", ["1", "2", "3"])
 
 
 class Outages(Case):
