@@ -181,6 +181,8 @@ static void note_growth(struct key_growth *growth, const struct change *change)
 {
     size_t bytes = change->old_revision ? change->key.length + change->old_value.length : 0;
     key_growth_settle(growth, bytes);
+    if (!change->old_revision) /* what others have added was deleted */
+        growth->bytes = 0;
     growth->last_author_id = change->author_id;
     growth->bytes_before = (uint32_t)bytes;
 }

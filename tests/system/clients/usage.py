@@ -236,12 +236,14 @@ class Sums(Case):
         self.write({b"created/a": b"x" * 500, b"edited/a": b"1", b"temporary/a": b"x" * 9000}, tokens[1])
         self.write({b"created/a": b"y" * 501, b"edited/a": b"x" * 300, b"temporary/b": b""}, tokens[2])
         self.write({b"edited/a": b"y" * 300, b"temporary/a": None, b"shrunk/a": None, b"shrunk/b": b""}, tokens[3])
+        for number, value in (4, b"x" * 200), (5, None), (6, b"x"):
+            self.write({b"recreated/a": value}, tokens[number])
         for number, token in enumerate(tokens):
             self.write({b"crowd/%02d/%d" % (number, each): b"" for each in range(40 if number == 9 else 3)}, token)
         rows, last = self.usage(tokens[0], since=revision, depth=1)
         self.assertEqual({row["folder"]: row["author"] for row in rows},
                          {"created/": "token:t1", "edited/": "token:t2", "temporary/": "token:t2",
-                          "crowd/": "token:t9", "shrunk/": None})
+                          "recreated/": "token:t6", "crowd/": "token:t9", "shrunk/": None})
         self.assertEqual([row["author_bytes"] for row in rows if row["folder"] == "created/"], [510])
         self.assertEqual(last["total"]["author"], "token:t1")
         self.assertRegex(self.node.shell("du", "created/", f"--since={revision}"), r"\ncreated/a +token:t1 +1 ")
