@@ -133,7 +133,7 @@ static bool is_wanted(const struct findings *findings)
             "\nThis conure.db is DAMAGED, so no node could join the new cluster, and no backup of "
             "it "
             "would\nsucceed. Recover another node, restore a backup, or run conure-launch restore "
-            "--salvage\n(deploy/docs/troubleshooting.md#damaged-files).\n");
+            "--salvage\n(deploy/docs/troubleshooting.md#salvage).\n");
     if (is_confirmed && findings->is_damaged) {
         printf("Nothing was changed. To recover this node nevertheless, leave out --yes.\n");
         return false;

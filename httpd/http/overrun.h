@@ -41,7 +41,7 @@ enum overrun {
     OVERRUNS_COUNT,
 };
 
-/* The label in /metrics, and the name in the log and in the manual. */
+/* The label in /metrics, and the name in the log. */
 const char *overrun_name(enum overrun limit);
 /* For request_overrun. */
 void overrun_log(enum overrun limit, uint64_t total, const char *address, uint64_t now_ms);

@@ -36,9 +36,11 @@ int differs_file_check(const char *source, bool is_forced, struct error *error)
     if (!differs_file_marks(source))
         return 0;
     if (!is_forced)
-        return error_set(error, -ECANCELED,
-                         DIFFERS_FILE_TEXT ". Use the data or a backup of another member. If there "
-                                           "is none, add --force (deploy/docs/troubleshooting.md#damaged-files)");
+        return error_set(
+            error, -ECANCELED,
+            DIFFERS_FILE_TEXT
+            ". Use the data or a backup of another member. If there "
+            "is none, add --force (deploy/docs/troubleshooting.md#copies-of-such-data)");
     (void)fputs("Warning: " DIFFERS_FILE_TEXT ".\n", stderr);
     return 0;
 }
