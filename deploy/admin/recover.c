@@ -7,6 +7,7 @@
  * At its next start, raftd finds this state and enters the new cluster. After a crash before the end of
  * step 3, it finds the old state, and the node is a member of the old cluster as before. */
 #include "deploy/admin/recover.h"
+#include "deploy/admin/base/user.h"
 
 #include "common/clock.h"
 #include "common/datadir.h"
@@ -196,7 +197,9 @@ static int enter(const struct config *config, struct error *error)
         lacks(config->data_dir, DATADIR_RESTORING_PATH))
         return error_set(error, -ENOENT, "%s does not contain the data of a node",
                          config->data_dir);
-    int code = datadir_enter(config->data_dir, error);
+    int code = user_become_owner(config->data_dir, error);
+    if (!code)
+        code = datadir_enter(config->data_dir, error);
     if (!code)
         code = datadir_lock("launch", LAUNCH_LOCK_WAIT_MS, &lock_fd, error);
     return code ? code : staging_repair(error);

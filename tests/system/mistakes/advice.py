@@ -39,7 +39,7 @@ def step(words: str, goals: str = "") -> Instruction:
 INSTRUCTIONS = [
     Instruction("copy the right one, and restart the node", (STOP, COPY, START)),
     Instruction("copy this node's own file back", (COPY,)),
-    step(r"^(bash|sh|cat|chown|install|ls|mv|rm|runuser|scp|sed|systemctl|tar): "),
+    step(r"^(bash|sh|cat|chown|install|ls|mv|rm|scp|sed|systemctl|tar): "),
     step("No such file or directory|does not exist"),
     step("Give the node a copy, and use that path"),
     step("Copy one cluster_key_file to all"),
