@@ -127,10 +127,11 @@ static int choose_folder(void *context, const char *folder, struct error *error)
     if (chosen[0] && is_of_no_cluster(folder))
         return 0;
     if (chosen[0] && !is_of_no_cluster(chosen))
-        return error_set(error, -EINVAL,
-                         "there are backups of several nodes, for example in %s and %s: name one "
-                         "of these folders",
-                         chosen, folder);
+        return error_set(
+            error, -EINVAL,
+            "there are backups of several nodes or clusters, for example in %s and %s: name one "
+            "of these folders",
+            chosen, folder);
     snprintf(chosen, ARCHIVE_PATH_BYTES_MAX, "%s", folder);
     return 0;
 }
