@@ -126,8 +126,8 @@ class Releases(Case):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in "launch", "admin", "storaged", "raftd", *FRONTS:
             shutil.copy(f"{BUILD if name in current else previous}/conure-{name}", folder)
-        node = self.start(folder)
-        self.assert_slots(node, *[front for front in FRONTS if front in current and "storaged" in current])
+        node = self.start(folder)  # a reply that is converted for an older process goes through the socket
+        self.assert_slots(node, *[front for front in FRONTS if front in current or "storaged" not in current])
 
 
 if __name__ == "__main__":
