@@ -11,7 +11,7 @@ static const char *const good[] = {
 
 #define USE                                                                                        \
     "use init, status, start, stop, restart, reload, ready, doctor, bootstrap, restore, recover, " \
-    "from-etcd, standby, to-etcd, new-key, new-token or self-test"
+    "from-etcd, standby, to-etcd, new-key, new-token, self-test or help"
 
 static const struct {
     const char *line, *reason;
