@@ -312,7 +312,7 @@ class Seeds(Case):
         self.expect_outage(b.spawn(), "no answer from")
         raftd = b.pid("raftd")
         rewrite(b, seeds=[a.url], audit="writes")
-        self.assertIn("audit, seeds: applied", launch(b, "reload"))
+        self.assertIn("seeds, audit: applied", launch(b, "reload"))
         b.wait_until_ready()
         self.assertEqual((b.pid("raftd"), b.status()["seeds"]), (raftd, [a.url]))
         rewrite(b, seeds=None)

@@ -480,7 +480,7 @@ STATES = {
     "wrong_key": (wrong_key, ["Copy the cluster_key_file of a member"], copy_key),
     "wrong_key_with_tokens": (lambda scene: wrong_key(scene, **secrets(scene)),
                               ["Copy the cluster_key_file of a member"], copy_key),
-    "other_curve": (other_curve, ["TLS negotiation failed", "Let both allow", "crypto-policies"], lift_policy),
+    "other_curve": (other_curve, ["TLS negotiation failed", "Let both allow", "#peer-encryption"], lift_policy),
     "wrong_ca": (wrong_ca, [SEE_SEEDS, "Set tls_ca to"], lambda scene: restart(scene.patient, **scene.tls())),
     "wrong_name": (wrong_name, [SEE_SEEDS, "Give that node a certificate for this name"], new_certificate),
     "http_seeds": (wrong_scheme(True), [SEE_SEEDS, "use https://", "Correct seeds"], correct_seeds),
