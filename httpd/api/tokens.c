@@ -269,8 +269,10 @@ void tokens_serve_with_body(struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    if (is_create(request))
+    if (is_create(request)) {
         make_secrets(write);
+        request->head.idempotency_key = nullptr; /* the secret differs in each attempt */
+    }
     writes_add(request->front->writes, request);
 }
 

@@ -76,6 +76,14 @@ class OneNode(Case):
         self.node = self.enterContext(Node(BUILD))
 
 
+class Creation(OneNode):
+    def test_a_retry_learns_that_the_token_exists(self) -> None:
+        headers = bearer(self.create("admin", "--all")) | {"Idempotency-Key": "once"}
+        for body in {"id": "lasting", "read": [""]}, {"id": "expiring", "read": [""], "ttl": "1h"}:
+            statuses = [exchange(self.node.http, "POST", "/tokens", json.dumps(body), headers)[0] for _ in range(2)]
+            self.assertEqual(statuses, [200, 409])
+
+
 class Expiry(OneNode):
     def test_the_last_token_leaves_the_cluster_closed(self) -> None:
         began = time.monotonic()
