@@ -240,9 +240,9 @@ static int end_dry_run(struct run *run)
                    "dry run: %" PRIu64 " change%s%s; nothing was written", count,
                    count == 1 ? "" : "s",
                    count > 1 && run->transactions == 1 ? " in one transaction" : "");
-    return !exit_code && (count || plan->differs) && plan->invocation->options->exit_code
-               ? EXIT_DIFFERENT
-               : exit_code;
+    bool differs = count || plan->differs || plan->has_conflict;
+    return !exit_code && differs && plan->invocation->options->exit_code ? EXIT_DIFFERENT
+                                                                         : exit_code;
 }
 
 /* The signal was only deferred, so no further command may run. At the prompt, Ctrl-C ends just the command. */

@@ -180,6 +180,11 @@ class Undo(Case):
         self.assertEqual(self.texts(), {"a": "theirs"})
         self.shell("revert", self.prefix, "--prefix", "--revisions=1", status=3)
 
+    def test_a_key_that_revert_must_skip_is_a_difference(self):
+        revisions = re.search(r"--revisions[ =]\S+", self.put_file("key,value\na,1\n").stderr)[0].split()
+        self.change("bob", {"a": "theirs"})
+        self.shell("revert", self.prefix, "--prefix", *revisions, "--dry-run", "--exit-code", status=6)
+
     def test_a_moved_key_returns_with_a_ttl(self):
         self.put("one", "v", "--ttl", "1h")
         self.undo(self.shell("move", self.prefix + "one", self.prefix + "two"))
