@@ -66,13 +66,13 @@ const char *error_word(const char *text)
 /* ---- what systemd, sandboxes and owners forbid ---- */
 
 /* The directories that a service cannot use, or only read, with these settings of systemd. The unit of
- * the Debian package has both. */
+ * the Debian package has all of them. */
 static const struct closed {
     const char *path, *setting;
 } closed[] = {
     {"/home", "ProtectHome"},  {"/root", "ProtectHome"},   {"/run/user", "ProtectHome"},
     {"/usr", "ProtectSystem"}, {"/boot", "ProtectSystem"}, {"/efi", "ProtectSystem"},
-    {"/etc", "ProtectSystem"},
+    {"/etc", "ProtectSystem"}, {"/tmp", "PrivateTmp"},     {"/var/tmp", "PrivateTmp"},
 };
 
 /* systemd covers a hidden directory with an empty one without any permissions. */

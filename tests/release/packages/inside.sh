@@ -113,6 +113,20 @@ check_home() {
     systemctl start conuredb || fail "the node does not start in its usual directory"
 }
 
+# systemd would delete the data when the service stops.
+check_tmp() {
+    systemctl stop conuredb
+    mv /var/lib/conuredb /var/lib/conuredb.aside
+    for parent in /tmp /var/tmp; do
+        sed -i.before "s,^data_dir:.*,data_dir: $parent/conuredb," /etc/conuredb/conuredb.yaml
+        systemctl start conuredb 2> /dev/null && fail "the service keeps its data in $parent"
+        await has_logged "protects $parent from this service"
+        mv /etc/conuredb/conuredb.yaml.before /etc/conuredb/conuredb.yaml
+    done
+    mv -T /var/lib/conuredb.aside /var/lib/conuredb
+    systemctl start conuredb || fail "the node does not start in its usual directory"
+}
+
 check() {
     step "install"
     apt-get install -y -qq --no-install-recommends curl > /dev/null 2>&1
@@ -137,6 +151,9 @@ check() {
 
     step "a data directory in /home"
     check_home /work/source/deploy/docs/install.md
+
+    step "a data directory in /tmp"
+    check_tmp
 
     step "upgrade the leader of three nodes while clients write"
     start_node 2
