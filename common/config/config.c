@@ -52,7 +52,7 @@ const struct config_key config_keys[] = {
     {"remove_dead_after", SCOPE_RAFTD, KIND_DURATION, AT(remove_dead_after_ms), NULL, 1000,
      LIMIT_REMOVE_DEAD_MS_CAP,
      "how long a voter must be silent before a new node takes its place; an outage alone never "
-     "shrinks the cluster"},
+     "shrinks the cluster; set it on all nodes, because only the leader's value applies"},
     {"election_timeout", SCOPE_RAFTD, KIND_DURATION, AT(election_timeout_ms), "1s", 50, 600000,
      "how long a follower waits for the leader before it starts an election; at least twice "
      "heartbeat_interval"},

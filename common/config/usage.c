@@ -14,8 +14,9 @@ static const char settings_sources[] =
     "A node reads its settings from the YAML file that --config or CONURE_CONFIG names. The "
     "installed service uses /etc/conuredb/conuredb.yaml. Each setting is also a flag and an "
     "environment variable: for example, you can set node_id with --node-id or CONURE_NODE_ID. "
-    "Flags override the environment, which overrides the file. An unknown setting or an invalid "
-    "value is an error.";
+    "Flags override the environment, which overrides the file. An empty variable is ignored, "
+    "except that it empties a list such as \"seeds\". An unknown setting or an invalid value is "
+    "an error.";
 
 static const char settings_values[] =
     "A duration uses the units ms, s, m, h or d, as in \"1h30m\". A size is a number of bytes, "

@@ -61,7 +61,8 @@ const struct config_program client_restart_program = {
     .purpose =
         "Stops one daemon, starts it again, and then waits like \"start\". DAEMON is " KINDS_NAMES
         ". "
-        "The node refuses no connection in the meantime, and requests wait for the daemon.",
+        "The node refuses no connection in the meantime, and requests wait for the daemon. After "
+        "you have installed a new release, this command upgrades only that daemon.",
     .operands = "restart DAEMON",
     .flags = refused_flags,
 };

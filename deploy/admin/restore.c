@@ -29,7 +29,8 @@ static struct move_options move;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
      "restore a continuous backup to a revision, a time such as '2026-12-01 14:03:20', or an age "
-     "such as 10m (default: the latest state)",
+     "such as 10m (default: the latest state); times have a precision of 0.1 seconds, so to leave "
+     "out one write, give its revision minus one",
      &moment},
     {"list", NULL, "only list the recovery points of a continuous backup", &is_list},
     {"salvage", NULL,

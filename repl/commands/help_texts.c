@@ -15,8 +15,8 @@ static const struct text commands[] = {
      "ttl_s and remaining_s. These two fields are missing with --at or --stale."},
     {"delete",
      "Deleting a missing key succeeds, unless you add --if-exists. With --prefix, the keys are "
-     "deleted atomically if they fit into one transaction, and otherwise in steps. Add --dry-run "
-     "to list them first."},
+     "deleted atomically up to the cluster's limit for a range delete, which is normally 262144 "
+     "keys, and otherwise in steps. Add --dry-run to list them first."},
     {"increment",
      "The key holds a decimal 64-bit integer, and a missing key counts as 0. AMOUNT is 1 by "
      "default, and may be negative."},
@@ -41,14 +41,19 @@ static const struct text commands[] = {
      "has added most of the data."},
     {"export",
      "All keys come from one revision, and \"import\" reads the result. The last line has the "
-     "number of keys."},
+     "number of keys.\n\n"
+     "A key that expires has the seconds that it has left. That time is missing with --stale, for "
+     "a lease that has ended since --at, and if the token may neither use the lease nor read all "
+     "keys. \"import\" then needs --assume-ttl to write the key."},
     {"import",
      "The command reads FILE, or standard input. It recognizes backups, the exports of ConureDB, "
      "etcd (\"etcdctl get -w json\") and Consul, and CSV with the header \"key,value\" by their "
      "content. It recognizes JSON, YAML, .env and properties files by their names, and joins "
      "nested names with a slash. If the file is invalid, the error names the line, and nothing "
      "is written. If a key occurs twice in an export or in CSV, its last value counts, or its "
-     "first with --if-absent.\n\n"
+     "first with --if-absent. In a configuration file, line endings within a value become LF.\n\n"
+     "Keys that the token may write but not read are written without a comparison, even over a "
+     "concurrent change or a key that would have expired.\n\n"
      "See also \"help plans\", and config-files.md in the manual."},
     {"push",
      "Each file becomes the key PREFIX/PATH. File modes and empty folders are not stored, and "
@@ -60,16 +65,20 @@ static const struct text commands[] = {
      "The command writes the keys of one revision under temporary names, and renames the files "
      "when all are complete. It then runs COMMAND, and returns its exit code. COMMAND sees a "
      "single revision, but a program that reads DIR during the renames can see two. A replaced "
-     "file keeps its mode, owner and extended attributes. A key that cannot be a path is left "
-     "out, and the exit code is then 1.\n\n"
+     "file keeps its mode, owner and extended attributes, but loses its set-user-ID and "
+     "set-group-ID bits and its capabilities. Other hard links keep the old content. A key that "
+     "cannot be a path is left out, and the exit code is then 1.\n\n"
+     "The command holds all values in memory. It needs disk space for a second copy of the "
+     "changed files, and with --check, also for a copy of all files.\n\n"
      "With --watch, the command repeats this after each change, and deletes the file of a key "
      "that it sees disappear. No file changes while COMMAND runs, so COMMAND must exit. While "
      "the cluster is unavailable, the files remain."},
     {"env",
      "The name of a variable is the rest of its key in upper case, with an underscore for each "
      "slash, dash and dot. With the prefix \"app\", the key \"app/db/host\" becomes DB_HOST. "
-     "Keys override inherited variables. The program also inherits CONURE_TOKEN, which you can "
-     "avoid by using --token-file instead.\n\n"
+     "A value of a single line loses its line ending and byte order mark. Keys override "
+     "inherited variables. The program also inherits CONURE_TOKEN, which you can avoid by using "
+     "--token-file instead.\n\n"
      "The program does not start if a key would set a protected variable, such as PATH or "
      "LD_PRELOAD. No list of such variables is complete, so restrict who can write the prefix. "
      "With --watch, the program gets SIGTERM when its variables change, and SIGKILL after 5 "
@@ -105,7 +114,8 @@ static const struct text commands[] = {
      "If it cannot renew the lock, it stops the program and all of its child processes before "
      "another client can acquire the lock, and exits with 5. It cannot stop the processes of "
      "another user, such as those that sudo starts. Processes that the program leaves behind are "
-     "stopped too.\n\n"
+     "stopped too, so start a daemon through a service manager, for example with systemd-run. If "
+     "this client dies, the lock is released after the longer of --ttl and --hold.\n\n"
      "A cron job that must run on only one machine needs --hold, because a short job can end "
      "before the next machine starts it. The lock can stay held for up to twice that time, so "
      "choose less than half of the job's interval:\n\n"
@@ -142,7 +152,10 @@ static const struct text commands[] = {
      "The screen is refreshed every second, until you press q or Ctrl-C. If the token may read "
      "all keys, it also shows the busiest prefixes and clients. If the output is not a terminal, "
      "the command prints one page and exits."},
-    {"join", "ID is the node_id of the new node, and ADDR is its Raft address."},
+    {"join",
+     "ID is the node_id of the new node, and ADDR is its Raft address. A node that was started "
+     "without seeds has created a cluster of its own, and can be added only until something is "
+     "written to that cluster. To avoid this, start the node with \"bootstrap: false\"."},
     {"remove",
      "To remove a node that is still joining, stop that node first. Otherwise, it contacts its "
      "seeds and joins again."},
@@ -185,7 +198,9 @@ static const struct text topics[] = {
      "interrupted. Afterwards, the command prints how to undo the change.\n\n"
      "If another client changes a planned key in the meantime, the command stops with the exit "
      "code 4. Only a revert of many keys skips that key and goes on. A key that would have "
-     "expired never becomes permanent, and the keys of etcd's locks are skipped."},
+     "expired never becomes permanent, and the keys of etcd's locks are skipped.\n\n"
+     "A plan of more than 4 MiB is sorted in temporary files in TMPDIR, which need space for "
+     "about three times the data."},
     {"settings",
      "The settings file saves you from repeating the servers and credentials. The shell reads "
      "~/.config/conure/shell.yaml, or the file or folder that --settings names. Options override "

@@ -1,7 +1,8 @@
 /* Applies the entries that raftd has salvaged from its log (raftd/disk/log_salvage.h). Owner: storaged.
  *
  * A command whose outcome depends on lost data could write a value that the key never had. So it is skipped,
- * and all keys that it may have changed become uncertain.
+ * and all keys that it may have changed become uncertain. A lost key that the log writes again has
+ * its latest value, but its etcd version may restart.
  *
  * Errors as in replay_entries. */
 #pragma once

@@ -52,6 +52,8 @@ static int begin(struct identity *identity, const struct subject *subject, bool 
     STEP(gnutls_x509_crt_set_activation_time(certificate, time(NULL) - INIT_BACKDATE_S));
     STEP(gnutls_x509_crt_set_expiration_time(certificate, subject->expires));
     STEP(gnutls_x509_crt_set_basic_constraints(certificate, is_authority, is_authority ? 0 : -1));
+    /* Python 3.13 refuses a CA without a key usage, and some clients refuse a server whose key
+     * usage lacks digitalSignature. */
     STEP(gnutls_x509_crt_set_key_usage(certificate,
                                        is_authority ? GNUTLS_KEY_KEY_CERT_SIGN | GNUTLS_KEY_CRL_SIGN
                                                     : GNUTLS_KEY_DIGITAL_SIGNATURE));

@@ -3,7 +3,10 @@
  * The front end measures the phases of each request (http/trace.h). But to it, a write is one call.
  * So while a write is overdue, it samples the status of raftd, and notes for each interval which
  * stage has not finished the entries that it had at the start: the disk, the quorum, or storaged.
- * Time that no sample explains is not attributed to any of them. */
+ * Time that no sample explains is not attributed to any of them.
+ *
+ * The field `status` is the HTTP status, so it is 200 even for an error of gRPC. It is 0 if the
+ * client has disconnected. */
 #pragma once
 
 #include "httpd/backend/front_state.h"

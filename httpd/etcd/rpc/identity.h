@@ -6,7 +6,8 @@
  * | member id  | that in its traits (proto/status/status.h), or else    |
  * |            | the first 8 bytes of the SHA-256 of the node id |
  *
- * One bit is always set, so that both have 16 hex digits. */
+ * One bit is always set, so that both have 16 hex digits. A member keeps its id when it moves or is
+ * replaced, but those that join a restored or recovered cluster get new ids. */
 #pragma once
 
 #include "httpd/etcd/rpc/call.h"
