@@ -25,7 +25,8 @@ LEFT_OUT = {
     "they stop at the first name that the changelog removes, and today's version checks all others":
         "names docs_metrics c_library",
     "they search for lost writes under random faults or load":
-        "robustness robustness_security random_damage test_chaos test_kill test_load test_snapshot_join",
+        "robustness robustness_shaped robustness_security random_damage test_chaos test_kill test_load "
+        "test_snapshot_join",
     "they measure copies, page faults or memory": "test_copies cold_store parallel_lists",
 }
 LONG_PAGES = {"docs_move", "docs_upgrade"}  # of the suite `nightly`
