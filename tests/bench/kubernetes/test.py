@@ -59,8 +59,9 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     files = {row["workload"]: row["stores"] for row in run("--setups files")}
     fresh, deleted = files["20,000 bytes, fresh"], files["20,000 bytes, 90% deleted"]
     assert (fresh["short"]["data_mb"], deleted["short"]["data_mb"]) == ([22.04], [2.204]), files
-    assert 2.2 < deleted["short"]["size_mb"][0] <= deleted["short"]["file_mb"][0] < 11, "the file has shrunk"
-    assert min(fresh["short"]["size_mb"] + deleted["conure"]["size_mb"]) > 22, "the history keeps deleted values"
+    for store in "short", "conure":  # a physical compaction erases the history
+        assert fresh[store]["size_mb"][0] > 22, fresh
+        assert 2.2 < deleted[store]["size_mb"][0] <= deleted[store]["file_mb"][0] < 11, "the file has shrunk"
     assert 4800 < files["pods, fresh"]["conure"]["data_mb"][0] * 1e6 / OBJECTS < 5000, files
 
 
