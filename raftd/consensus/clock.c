@@ -25,6 +25,8 @@
 /* The clocks of machines that are synchronized differ less, even if a message was on its way for a
  * while. So the leader usually writes its own time, which is exact. */
 #define CLOCK_DIFFERENCE_MS_MAX 1000u
+/* If all messages of a member seem late for so long, its clock is behind. */
+constexpr uint64_t CLOCK_LATE_US_MAX = 10'000'000;
 
 static struct member_clock *clock_slot(struct consensus *consensus, uint64_t member)
 {
@@ -43,13 +45,28 @@ static struct member_clock *clock_new_slot(struct consensus *consensus)
     return NULL;
 }
 
+/* A message that has waited, for example while this process was paused, makes the sender's clock
+ * seem slow. Only a time before that of an earlier message proves that the clock was set back. */
+static bool seems_late(const struct member_clock *clock, uint64_t time_ms, uint64_t now_us)
+{
+    return time_ms >= clock->time_ms &&
+           time_ms + CONSENSUS_CLOCK_MS < (now_us + clock->ahead_us) / 1000;
+}
+
 void consensus_on_clock(struct consensus *consensus, uint64_t member, uint64_t time_ms)
 {
+    uint64_t now_us = clock_monotonic_us();
     struct member_clock *clock = clock_slot(consensus, member);
+    if (clock && seems_late(clock, time_ms, now_us)) {
+        if (!clock->late_since_us)
+            clock->late_since_us = now_us;
+        if (now_us < clock->late_since_us + CLOCK_LATE_US_MAX)
+            return;
+    }
     if (!clock)
         clock = clock_new_slot(consensus);
     if (clock)
-        *clock = (struct member_clock){member, time_ms * 1000 - clock_monotonic_us()};
+        *clock = (struct member_clock){member, time_ms, time_ms * 1000 - now_us};
 }
 
 void consensus_on_store_clock(struct consensus *consensus, uint64_t time_ms)

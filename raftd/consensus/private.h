@@ -16,10 +16,12 @@ enum consensus_phase {
     PHASE_INSTALLING,  /* a snapshot is replacing the store */
 };
 
-/* The clock of another member, as its last message told it. */
+/* The clock of another member, as its last timely message told it. */
 struct member_clock {
-    uint64_t member;   /* 0: the slot is free */
-    uint64_t ahead_us; /* of CLOCK_MONOTONIC on this node; may be "negative" */
+    uint64_t member;        /* 0: the slot is free */
+    uint64_t time_ms;       /* in that message */
+    uint64_t ahead_us;      /* of CLOCK_MONOTONIC on this node; may be "negative" */
+    uint64_t late_since_us; /* when the first late message after it arrived; 0: none has */
 };
 
 /* Before segments are removed, a thread saves the new beginning of the log. In the event loop, the

@@ -87,6 +87,44 @@ START_TEST(test_node_with_a_fast_clock_does_not_report_its_state_as_the_latest)
 }
 END_TEST
 
+static void hear_clocks(uint64_t time_ms)
+{
+    consensus_on_clock(raftd.consensus, OTHER, time_ms);
+    consensus_on_clock(raftd.consensus, OTHER + 1, time_ms);
+}
+
+/* After a pause, the leader first reads the messages that have waited for it. */
+START_TEST(test_late_messages_do_not_backdate_changes)
+{
+    start_with_backup(3);
+    for (uint64_t pause_ms = IDLE_MS; pause_ms < 60000; pause_ms *= 4) {
+        uint64_t began_ms = clock_wall_ms();
+        hear_clocks(began_ms);
+        world_advance(pause_ms);
+        for (uint64_t sent_ms = began_ms; sent_ms < clock_wall_ms(); sent_ms += 250) {
+            hear_clocks(sent_ms);
+            ck_assert(!consensus_is_own_clock_fast(raftd.consensus));
+        }
+    }
+    world_stop();
+}
+END_TEST
+
+/* They were set back while the members were silent, so their times have never decreased. */
+START_TEST(test_clocks_that_stay_behind_are_believed)
+{
+    start_with_backup(3);
+    hear_clocks(clock_wall_ms());
+    world_advance(2 * FAST_MS);
+    for (unsigned ms = 0; ms < FAST_MS; ms += 250) {
+        hear_clocks(clock_wall_ms() - FAST_MS);
+        world_advance(250);
+    }
+    ck_assert(consensus_is_own_clock_fast(raftd.consensus));
+    world_stop();
+}
+END_TEST
+
 /* It has a leader and no entry to apply, as when it waits for a snapshot. */
 START_TEST(test_follower_that_is_behind_does_not_report_its_state_as_the_latest)
 {
@@ -108,4 +146,5 @@ END_TEST
 UNIT_MAIN("backup_times", test_idle_leader_records_that_the_clocks_were_set_back,
           test_idle_single_node_records_that_its_clock_was_set_back,
           test_node_with_a_fast_clock_does_not_report_its_state_as_the_latest,
+          test_late_messages_do_not_backdate_changes, test_clocks_that_stay_behind_are_believed,
           test_follower_that_is_behind_does_not_report_its_state_as_the_latest)
