@@ -153,8 +153,8 @@ def restart():
 
 # ---- beyond the fault tolerance
 
-def lose_majority(db, count):
-    """The first pods lose their volumes while the others are unreachable."""
+def lose_majority(db, count, reason):
+    """The first pods lose their volumes while the others are unreachable. Pod 0 must give this reason to wait."""
     lost, survivors = range(count // 2 + 1), range(count // 2 + 1, count)
     db.stop_writes()
     db.await_copy(count - 1)
@@ -163,8 +163,7 @@ def lose_majority(db, count):
         for address in addresses:
             db.await_no_traffic(address)
         db.lose_volumes(*lost)
-        decision = f"no answer from https://conure-{survivors[0]}|cluster_created"  # it names the first silent seed
-        wait("pod 0 decides", lambda: re.search(decision, db.log(0)))
+        wait("pod 0 decides", lambda: re.search(f"{reason}|cluster_created", db.log(0)))
         assert "cluster_created" not in db.log(0)
         db.client.refusal(db.service)
     wait("pod 0 finds the survivors", lambda: "did not add this node" in db.log(0))
@@ -190,15 +189,19 @@ def recover(db, count):
 
 @step
 def quorum_loss():
-    yield lose_majority(shared(), 3)
+    shared().upgrade(*BACKUP)
+    shared().check(3)
+    yield lose_majority(shared(), 3, "a continuous backup exists")
     yield recover(shared(), 3)
 
 
 @step
 def quorum_loss_of_five():
     db = shared()
+    db.upgrade("backup.enabled=false")
+    db.check(3)
     db.scale(5)
-    yield lose_majority(db, 5)
+    yield lose_majority(db, 5, "no answer from https://conure-3")  # the first silent seed
     yield recover(db, 5)
     db.scale(3)
 
